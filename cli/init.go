@@ -53,6 +53,10 @@ func initCommand() *cli.Command {
 				Usage: "in an existing project, read this `FILE` as the Dockerfile, relative to the project; " +
 					"the word none ignores all Dockerfiles",
 			},
+			&cli.StringFlag{
+				Name: "service", EnvVars: flags.Env("service"),
+				Usage: "in an existing project, take the Compose service with this `NAME` as the server; the word none ignores Compose",
+			},
 		},
 		Action: initApp,
 	}
@@ -103,7 +107,7 @@ func initApp(c *cli.Context) error {
 
 func adoptProject(c *cli.Context, dir string) error {
 	user := output.IO{Err: c.App.ErrWriter}
-	choices := scaffold.Choices{Module: c.String("program"), Dockerfile: c.String("dockerfile")}
+	choices := scaffold.Choices{Module: c.String("program"), Dockerfile: c.String("dockerfile"), Service: c.String("service")}
 	if user.Interactive() {
 		choices.Ask = func(programs []string) string { return askForProgram(user, programs) }
 	}
@@ -122,17 +126,25 @@ func adoptProject(c *cli.Context, dir string) error {
 	if app.Dockerfile != "" {
 		runs += ", with settings from " + app.Dockerfile
 	}
-	fmt.Fprintf(c.App.Writer, "Wrote %s for the app %s. It runs %s.\nCheck its arguments and grants, and run `wasmatrix dev`.\n",
-		output.Clean(filepath.Join(dir, "wasmatrix.yaml")), app.App, output.Clean(runs))
+	dev := "wasmatrix dev"
+	if app.HasComposeValues {
+		dev += " --env-file " + scaffold.ComposeEnvFile
+	}
+	fmt.Fprintf(c.App.Writer, "Wrote %s for the app %s. It runs %s.\nCheck its arguments and grants, and run `%s`.\n",
+		output.Clean(filepath.Join(dir, "wasmatrix.yaml")), app.App, output.Clean(runs), dev)
+	if app.HasComposeValues {
+		fmt.Fprintf(c.App.Writer, "\n%s has the secrets that Compose gives the container on this machine. Check that they are\n"+
+			"production's. Git ignores that file; keep it out of Docker's images, too.\n", scaffold.ComposeEnvFile)
+	}
 	deploy, copyData := app.Commands()
 	if len(app.Unset) > 0 {
 		fmt.Fprintf(c.App.Writer, "\nWrite production's values of these variables into %s, and keep that file out of git: %s\n",
 			scaffold.ProductionEnvFile, output.Clean(strings.Join(app.Unset, ", ")))
 	}
-	if len(app.Builds)+len(app.EnvFiles)+len(copyData) > 0 {
+	if deploy != "wasmatrix deploy" || len(app.EnvFiles)+len(copyData) > 0 {
 		fmt.Fprintf(c.App.Writer, "\nTo deploy it, run this in its directory:\n\n    %s\n", output.Clean(deploy))
 	}
-	if strings.Contains(deploy, "--env-file") {
+	if strings.Contains(deploy, "--env-file") && !app.InsertsValues {
 		fmt.Fprint(c.App.Writer, "\nThe cluster keeps the values, so later deploys need no --env-file.\n")
 	}
 	if len(copyData) > 0 {

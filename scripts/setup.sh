@@ -21,6 +21,7 @@
 #   a C compiler                          for the race detector
 #   iproute2, strace                      simulate network partitions and hanging disks (Linux, root only)
 #   Ansible, Nomad                        test the playbook and the job; Nomad only if there is micromamba
+#   Docker Compose                        judges how init reads Compose files; only if there is micromamba
 #   sshd, sudo                            test `cluster up` (Debian and Ubuntu, root only)
 set -euo pipefail
 
@@ -123,6 +124,10 @@ tools() {
 	if ! command -v nomad >/dev/null && [[ ! -x $dir/nomad/bin/nomad ]] && command -v micromamba >/dev/null; then
 		echo 'setup: installing Nomad into bin/.tools'
 		micromamba create --yes --quiet --prefix "$dir/nomad" --channel conda-forge 'nomad=1.11'
+	fi
+	if [[ ! -x $dir/compose/bin/docker-compose ]] && command -v micromamba >/dev/null; then
+		echo 'setup: installing Docker Compose into bin/.tools'
+		micromamba create --yes --quiet --prefix "$dir/compose" --channel conda-forge --no-deps 'docker-compose=5'
 	fi
 }
 

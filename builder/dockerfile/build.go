@@ -119,6 +119,7 @@ func (s *stage) addStep(c Command) {
 	}
 	if step.Kind != Other {
 		s.built = true
+		s.rebuild()
 		if kept.Path != "" && s.isOutside(kept.Path) {
 			s.add(kept)
 		}

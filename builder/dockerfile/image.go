@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/builder/compose"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
@@ -23,8 +24,8 @@ const maxSteps = 1024
 type Image struct {
 	tree
 
-	// Name is the path of the Dockerfile.
-	Name string
+	// Name is the path of the Dockerfile, and Context that of the sources of COPY.
+	Name, Context string
 	// Server is what the container runs in the end, after wrappers and scripts. It has no Args if
 	// there is no command, or a script can't be followed. Given are then the script's arguments.
 	Server Command
@@ -38,9 +39,11 @@ type Image struct {
 	// Steps are the commands that build it, also those of the stages that it copies from.
 	Steps []Step
 	// Service is empty without a Compose file.
-	Service Service
+	Service compose.Service
 	// Notes say what the other fields lack.
 	Notes []string
+
+	hasZoneOfHost bool
 }
 
 // stage holds the state of a build from one FROM to the next.
@@ -65,35 +68,16 @@ type reader struct {
 	*stage // the current one
 
 	context *tree
-	service Service
+	service compose.Service
 	global  *stage // has the arguments before the first FROM
 	stages  []*stage
 }
 
 var (
-	// NotForProduction matches the names of files and stages for other purposes.
-	NotForProduction = regexp.MustCompile(
-		`(?i)(^|[/._-])(dev|development|devcontainer|debug|tests?|e2e|integration|examples?|docs?)\d*($|[/._-])`)
 	forProduction = regexp.MustCompile(`^(prod|production|release|runner|runtime|final|app|web|server)$`)
-	// ForTools matches those for other programs than the server.
+	// ForTools matches the names of files and stages for other programs than the server.
 	ForTools = regexp.MustCompile(`(?i)(^|[/._-])(cli|workers?|mcp|cron|migrat\w+|tools?)($|[/._-])`)
 )
-
-// Read reads the Dockerfile with a name in a project. The project's own names tell its service
-// from others in a Compose file.
-func Read(project fs.FS, name string, ownNames ...string) (*Image, error) {
-	text, err := readText(project, name)
-	if err != nil {
-		return nil, err
-	}
-	service, notes := findService(project, name, ownNames)
-	image, err := read(project, name, text, service)
-	if err != nil {
-		return nil, err
-	}
-	image.Notes = append(image.Notes, notes...)
-	return image, nil
-}
 
 // Assume returns the image for a project without a Dockerfile. It has the whole project in a
 // directory, in which a command has run.
@@ -106,7 +90,12 @@ func Assume(project fs.FS, dir string, build ...string) *Image {
 	return &Image{tree: s.tree, Server: Command{Dir: dir, Env: s.env}, Steps: s.steps}
 }
 
-func read(project fs.FS, name, text string, service Service) (*Image, error) {
+// Read reads the Dockerfile with a name in a project. The service may be empty.
+func Read(project fs.FS, name string, service compose.Service) (*Image, error) {
+	text, err := readText(project, name)
+	if err != nil {
+		return nil, err
+	}
 	instructions, err := parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -115,7 +104,7 @@ func read(project fs.FS, name, text string, service Service) (*Image, error) {
 		"TARGETPLATFORM": "linux/amd64", "BUILDPLATFORM": "linux/amd64", "TARGETOS": "linux", "TARGETARCH": "amd64",
 	}}
 	r := &reader{stage: global, global: global, service: service}
-	context := cmp.Or(service.context, contextOf(project, path.Dir(name), instructions))
+	context := cmp.Or(service.Context, contextOf(project, path.Dir(name), instructions))
 	r.context = &tree{project: project, Files: []File{{Path: "/", Source: context, IsDir: true}}}
 	for _, i := range instructions {
 		if err := r.follow(i, path.Dir(name)); err != nil {
@@ -188,7 +177,7 @@ func (r *reader) follow(i instruction, home string) error {
 	case "ARG":
 		for _, w := range words {
 			name, value, ok := strings.Cut(w, "=")
-			if given, isGiven := r.service.args[name]; isGiven && Known(given) {
+			if given, isGiven := r.service.Args[name]; isGiven && Known(given) {
 				r.args[name] = given
 			} else if ok {
 				r.args[name] = value
@@ -211,7 +200,9 @@ func (r *reader) follow(i instruction, home string) error {
 		r.workdir = absolute(r.workdir, vars.substitute(i.text))
 		r.mkdir(r.workdir)
 	case "COPY", "ADD":
+		before := slices.Clone(r.Files)
 		r.copyFiles(i.keyword, i.flags, words, home)
+		r.exclude(before, i.without, vars)
 	case "RUN":
 		r.runInstruction(i, vars, home)
 	case "VOLUME":
@@ -239,7 +230,11 @@ func (r *reader) follow(i instruction, home string) error {
 	case "USER":
 		user, _, _ := strings.Cut(words[0], ":")
 		r.unprivileged = user != "root" && user != "0"
-	case "LABEL", "MAINTAINER", "SHELL", "STOPSIGNAL":
+	case "STOPSIGNAL":
+		if signal := strings.TrimPrefix(strings.ToUpper(words[0]), "SIG"); signal != "TERM" && signal != "15" {
+			r.notef("STOPSIGNAL %s is ignored: the app gets SIGTERM, so it must save its state after that signal, too", words[0])
+		}
+	case "LABEL", "MAINTAINER", "SHELL":
 	default:
 		r.notef("line %d: %.40q is ignored", i.line, i.keyword)
 	}
@@ -352,11 +347,11 @@ func (i *Image) notef(format string, args ...any) {
 
 // target returns the last stage, unless that one starts no server for production and another does.
 func (r *reader) target() *stage {
-	if s := r.find(r.service.target); s != nil {
+	if s := r.find(r.service.Target); s != nil {
 		return s
 	}
 	serving := slices.DeleteFunc(slices.Clone(r.stages), func(s *stage) bool {
-		return len(s.entrypoint)+len(s.cmd) == 0 || NotForProduction.MatchString(s.name) || ForTools.MatchString(s.name)
+		return len(s.entrypoint)+len(s.cmd) == 0 || compose.NotForProduction.MatchString(s.name) || ForTools.MatchString(s.name)
 	})
 	if len(serving) == 0 || r.name == "" {
 		return r.stage
@@ -392,13 +387,15 @@ func (r *reader) image(name string) *Image {
 			needed[other] = true
 		}
 	}
-	r.service.apply(s, image)
+	image.Context = r.context.Files[0].Source
+	image.applyService(s)
 	image.Ports = s.ports
 	for _, dir := range image.Volumes {
 		image.mkdir(dir)
 	}
 	c := Command{Args: slices.Concat(s.entrypoint, s.cmd), Dir: s.workdir, Env: s.env, unprivileged: s.unprivileged}
 	image.start(c, s.cmd)
+	image.setZone()
 	if c.Args = s.check; len(c.Args) > 0 {
 		image.check(c)
 	}

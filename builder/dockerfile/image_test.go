@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/wasmatrix/wasmatrix/builder/compose"
 )
 
 func project(dockerfile, script string) fstest.MapFS {
@@ -36,8 +38,8 @@ var dockerfiles = map[string]string{
 	"FROM a\nCMD [\"tini\", \"--\", \"gosu\", \"me\", \"x\", \"-v\"]": `["x" "-v"]`,
 	"FROM a\nWORKDIR /a\nWORKDIR b\nCMD ./x":                          `["./x"] in /a/b`,
 	"FROM a\nCMD x migrate && x serve":                                "before `x migrate`;",
-	"FROM a\nCMD [\"supervisord\", \"-n\"]":                           "can't follow supervisord -n, because",
-	"FROM a\nENTRYPOINT [\"/gone.sh\"]":                               "can't follow /gone.sh",
+	"FROM a\nCMD [\"supervisord\", \"-n\"]":                           "can't follow `supervisord -n`, because",
+	"FROM a\nENTRYPOINT [\"/gone.sh\"]":                               "can't follow `/gone.sh`",
 
 	"\ufefffrom a\r\nenv A=1 \\ \r\n# why\r\n\r\n B=\"x y\"\r\n":               "map[A:1 B:x y]",
 	"# escape=`\nFROM a\nENV A=1 `\n B=2":                                      "map[A:1 B:2]",
@@ -73,7 +75,7 @@ var dockerfiles = map[string]string{
 
 func TestInstructionsMeanWhatTheyMeanToDocker(t *testing.T) {
 	for text, want := range dockerfiles {
-		image, err := Read(project(text, ""), "Dockerfile")
+		image, err := Read(project(text, ""), "Dockerfile", compose.Service{})
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = describe(image)
@@ -111,10 +113,10 @@ var scripts = map[string]string{
 
 	`export A=$(date); x`:           "the variable A gets its value",
 	`export A=$RANDOM; x`:           "the variable A gets its value",
-	`echo KEY is unset >&2; exit 1`: `can't follow run b c, because it fails with "KEY is unset"`,
+	`echo KEY is unset >&2; exit 1`: `because it fails with "KEY is unset"`,
 	`x & y & wait`:                  "it ends in no single program",
 	`x $(cat flags)`:                "other programs compute its command",
-	`x "`:                           "can't follow run",
+	`x "`:                           "can't follow `run",
 	`[ -O / ]; x`:                   "the interpreter failed",
 
 	`run`:                                    "it doesn't end",
@@ -133,7 +135,7 @@ var scripts = map[string]string{
 
 func TestEntrypointScriptIsFollowedOrNamed(t *testing.T) {
 	for script, want := range scripts {
-		image, err := Read(project(withScript, script), "Dockerfile")
+		image, err := Read(project(withScript, script), "Dockerfile", compose.Service{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,7 +155,7 @@ func TestScriptsReachNoRealFileOrProgram(t *testing.T) {
 	script := strings.ReplaceAll(`touch D/a; /bin/touch D/b; echo >D/c; echo >D/sh-interp-d; mkdir D/e; rm D/real; cat <(echo)
 		command eval 'echo >D/f'; trap 'touch D/g' EXIT; read v <D/real; [ -x D/real ] && v=leak
 		export A="$v $(<D/real) $REAL" B="$(echo D/r*)"; x "$REAL" D/r*`, "D/", dir+"/")
-	image, err := Read(project(withScript, script), "Dockerfile")
+	image, err := Read(project(withScript, script), "Dockerfile", compose.Service{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +179,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text, script string) {
 		files := project(text, script)
 		files["compose.yaml"], files["package.json"] = &fstest.MapFile{Data: []byte(script)}, &fstest.MapFile{}
-		image, err := Read(files, "Dockerfile")
+		image, err := Read(files, "Dockerfile", compose.Service{})
 		if err != nil {
 			return
 		}

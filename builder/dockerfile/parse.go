@@ -15,6 +15,7 @@ type instruction struct {
 	keyword string            // in upper case
 	flags   map[string]string // without their dashes
 	mounts  []string          // the values of --mount
+	without []string          // the values of --exclude
 	text    string            // what follows the flags
 	// documents has the lines of its here-documents, with their delimiters.
 	documents []string
@@ -69,8 +70,11 @@ func (i *instruction) split(line string) {
 		first, rest = cutWord(rest)
 		name, value, _ := strings.Cut(first[2:], "=")
 		i.flags[name] = value
-		if name == "mount" {
+		switch name {
+		case "mount":
 			i.mounts = append(i.mounts, value)
+		case "exclude":
+			i.without = append(i.without, value)
 		}
 	}
 	i.text = rest

@@ -178,6 +178,9 @@ func (t *tree) apply(c Command) bool {
 }
 
 func (t *tree) copy(command, pattern, destination string, isContent bool) {
+	if t.takeZone(pattern, destination) {
+		return
+	}
 	if path.Base(pattern) == "*" {
 		pattern, isContent = path.Dir(pattern), true
 	}

@@ -18,10 +18,12 @@ import (
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/interp"
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/wasmatrix/wasmatrix/builder/compose"
 )
 
 // Unknown stands for text that only a real run would tell, such as the output of a command.
-const Unknown = "\ufffd"
+const Unknown = compose.Unknown
 
 // Known reports whether no word depends on what only a real build or run would tell.
 func Known(words ...string) bool { return !strings.Contains(strings.Join(words, ""), Unknown) }
@@ -41,10 +43,17 @@ type Command struct {
 	unprivileged bool
 }
 
-// String returns the command for a note.
+// String returns the command for a note. It never cuts a word, so callers can find secrets in it.
 func (c Command) String() string {
-	line := strings.ReplaceAll(strings.Join(c.Args, " "), Unknown, "…")
-	return fmt.Sprintf("`%.100s`", strings.Join(strings.Fields(line), " "))
+	const most = 100
+	line := ""
+	for word := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(c.Args, " "), Unknown, "…")) {
+		if len(line)+len(word) > most {
+			break
+		}
+		line += word + " "
+	}
+	return "`" + strings.TrimSpace(line) + "`"
 }
 
 // shell evaluates scripts against the files of a stage.
@@ -84,7 +93,7 @@ func (s *shell) evaluate(c Command) (err error) {
 	s.budget = budget{stop: cancel}
 	err = s.start(ctx, c, &s.output)
 	if _, exits := errors.AsType[interp.ExitStatus](err); exits && s.output != "" {
-		err = fmt.Errorf("it fails with %.120q", s.output)
+		err = fmt.Errorf("it fails with %q", strings.Trim(Command{Args: []string{string(s.output)}}.String(), "`"))
 	}
 	return cmp.Or(context.Cause(ctx), err)
 }

@@ -71,7 +71,7 @@ func (i *Image) start(c Command, cmd []string) {
 		if c = unwrap(c); len(cmd) < len(c.Args) {
 			i.Given = cmd
 		}
-		line := strings.TrimPrefix(strings.Trim(c.String(), "`"), "/bin/sh -c ")
+		line := strings.Replace(c.String(), "`/bin/sh -c ", "`", 1)
 		i.notef("can't follow %s, because %s: check the arguments and variables", line, err)
 		return
 	}

@@ -31,6 +31,7 @@ type File struct {
 	IsLink bool
 
 	linksTo string // the missing target of a symbolic link
+	lacks   string // see lacking.go; it has a line for each pattern, so that files stay comparable
 }
 
 // mayBeDir reports whether a build has yet to create the file, and its name suggests a directory.
@@ -45,6 +46,7 @@ type tree struct {
 
 	project fs.FS
 	built   bool   // a step has run that can be repeated in the project
+	zone    string // of /etc/localtime
 	entered string // the last target of cd, which exists if the build works
 }
 
@@ -58,7 +60,7 @@ var (
 )
 
 func (t *tree) clone() tree {
-	return tree{Files: slices.Clone(t.Files), project: t.project, built: t.built}
+	return tree{Files: slices.Clone(t.Files), project: t.project, built: t.built, zone: t.zone}
 }
 
 // Below returns the path of name in dir, and reports whether name is dir or is in it. Both are
@@ -75,7 +77,8 @@ func (t *tree) at(name string) (found []File) {
 			found = append(found, f)
 		} else if rest, ok := Below(f.Path, name); ok && f.Source != "" {
 			if info, err := fs.Stat(t.project, path.Join(f.Source, rest)); err == nil {
-				found = append(found, File{Path: name, Source: path.Join(f.Source, rest), IsDir: info.IsDir(), Built: f.Built})
+				source := path.Join(f.Source, rest)
+				found = append(found, File{Path: name, Source: source, IsDir: info.IsDir(), Built: f.Built, lacks: f.lacks})
 			}
 		}
 	}
@@ -224,6 +227,9 @@ func (t *tree) glob(pattern string) (names []string) {
 
 // place adds a file or a directory of a tree under another path.
 func (t *tree) place(from *tree, name, target string) {
+	if t.takeZone(name, target) {
+		return
+	}
 	found := from.at(name)
 	isOwn := func(f File) bool { return f.Path == name && f.Source+f.Made != "" }
 	if found == nil || from.built && BuildOutput.MatchString(path.Base(name)) && !slices.ContainsFunc(found, isOwn) {
@@ -270,6 +276,7 @@ func (t *tree) mkdir(name string) {
 
 func (t *tree) remove(pattern string) {
 	for _, name := range t.glob(pattern) {
+		t.lack(name)
 		t.Files = slices.DeleteFunc(t.Files, func(f File) bool {
 			_, ok := Below(name, f.Path)
 			return ok

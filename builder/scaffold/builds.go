@@ -49,12 +49,16 @@ func (p *project) takeSteps(image *dockerfile.Image) {
 		if lacksGenerators && strings.HasPrefix(line, "go generate") { // most projects have its results in Git
 			step.Kind = dockerfile.Other
 		}
+		secrets := secretsOf(image.Service)
+		if step.Kind == dockerfile.Builds && len(secrets.in(line)) > 0 {
+			step.Kind = dockerfile.Other
+		}
 		switch isGo := isGoCommand(step.Args); {
 		case step.Kind == dockerfile.Installs:
 			p.addInstall(step.Home, step.Args)
 		case step.Kind == dockerfile.Builds:
 			p.addCopies(step, func(to string) bool { return !isGo && isBelow("/"+step.Home, "/"+to) || overlaps(p.embeds, to) })
-			line := assignments(step.Env) + toolLine(step.Args)
+			line := assignments(step.Env, secrets) + toolLine(step.Args)
 			if isGo && p.has(path.Join(step.Home, "package.json")) { // its generators may call the package's tools
 				line = `PATH="$PWD/node_modules/.bin:$PATH" ` + line
 			}
@@ -207,11 +211,11 @@ func toolLine(args []string) string {
 }
 
 // assignments returns the variables that precede a command of the build.
-func assignments(env map[string]string) (text string) {
+func assignments(env map[string]string, secrets secretValues) (text string) {
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		value := env[name]
 		if value != "" && dockerfile.Known(value) && !hostVariable.MatchString(name) && shellName.MatchString(name) {
-			text += name + "=" + shellLine([]string{value}) + " "
+			text += name + "=" + secrets.shellWord(value) + " "
 		}
 	}
 	return text

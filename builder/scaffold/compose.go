@@ -1,31 +1,40 @@
 package scaffold
 
 import (
+	"errors"
 	"maps"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
+	"github.com/wasmatrix/wasmatrix/builder/compose"
+	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
-var credential = regexp.MustCompile(`(?i)(^|_)(pass(word|wd)?|secret|token|key|pin|salt)$`)
+var (
+	credential = regexp.MustCompile(`(?i)(^|_)(pass(word|wd)?|secret|token|key|pin|salt)$`)
+
+	//nolint:staticcheck // it is a sentence of its own
+	errCompose = errors.New("Choose a service with --service NAME, or ignore Compose with --service none")
+)
+
+func findService(r compose.Request) (compose.Service, error) {
+	if r.Service == "none" {
+		return compose.Service{}, nil
+	}
+	return compose.Find(r)
+}
 
 // takeService adds the directories that a Compose file mounts, and names the other services.
-func (p *project) takeService(s dockerfile.Service, l layout) {
+func (p *project) takeService(s compose.Service, l layout) {
 	p.service, p.dataTargets = s, map[string]string{}
+	for _, note := range s.Notes {
+		p.notef("%s", note)
+	}
 	for _, m := range s.Mounts {
-		if m.ReadOnly || m.Source == "" || !p.isDir(m.Source) {
-			continue
-		}
-		target := l.move(m.Target)
-		p.dataTargets[m.Source] = target
-		if p.isUntracked(m.Source) {
-			p.mounted = append(p.mounted, m.Source)
-		} else if l.shipped == "" || target != path.Join(projectDir, m.Source) {
-			p.files = appendNew(p.files, m.Source+":"+target)
-		}
+		p.takeMount(m, l)
 	}
 	switch others := strings.Join(s.Others, ", "); {
 	case s.Links != nil:
@@ -37,19 +46,62 @@ func (p *project) takeService(s dockerfile.Service, l layout) {
 	}
 }
 
-// yields reports whether a variable of an env file replaces the one of the image. The image's
-// passwords and the settings of its Compose file are examples, unlike its paths.
-func (p *project) yields(name string) bool {
-	_, isExample := p.service.Env[name]
-	value := p.server.env[name]
-	if value == "" || p.Dockerfile != "" && credential.MatchString(name) {
-		return true
+func (p *project) takeMount(m compose.Mount, l layout) {
+	target := l.move(m.Target)
+	switch {
+	case hostPath.MatchString(m.Target), passingPath.MatchString(m.Target), path.Base(m.Target) == "node_modules":
+	case path.IsAbs(m.Outside):
+		p.notef("the app starts without the data of %s: after the deploy, run `wasmatrix volume put %s`",
+			m.Outside, shellLine([]string{p.App + ".web", m.Outside, target}))
+	case m.Outside != "":
+		p.notef("the app starts without the data of the volume %s: after the deploy, stop the container, and run "+
+			"`docker compose cp %s ./%[1]s` and `wasmatrix volume put %[3]s`",
+			m.Outside, shellLine([]string{p.service.Name + ":" + m.Target}), shellLine([]string{p.App + ".web", "./" + m.Outside, target}))
+	case m.ReadOnly, m.Source == "", !p.isDir(m.Source):
+	case p.isUntracked(m.Source):
+		p.dataTargets[m.Source], p.mounted = target, append(p.mounted, m.Source)
+	default:
+		p.dataTargets[m.Source] = target
+		if l.shipped == "" || target != path.Join(projectDir, m.Source) {
+			p.files = appendNew(p.files, m.Source+":"+target)
+		}
 	}
-	return (isExample || p.service.EnvFiles != nil) && !path.IsAbs(value) && name != "NODE_ENV" && name != "PORT"
 }
 
-// noteExamples names the variables of the image that the user must set or change.
+// noteUnreadCompose names a Compose file that init hasn't looked at, because it uses no Dockerfile.
+func (p *project) noteUnreadCompose(choices Choices) {
+	if file := compose.FileIn(p.dir); file != "" && p.Dockerfile == "" && choices.Service != "none" {
+		p.notef("init reads %s only together with a Dockerfile: compare its variables and volumes with wasmatrix.yaml", file)
+	}
+}
+
+// dropUnshippedEnvFiles removes the env files that a container can't load, because its image lacks
+// them. Without Compose, the user may pass them to `docker run`.
+func (p *project) dropUnshippedEnvFiles() {
+	rules, _ := projectfiles.ReadRules(p.local(".dockerignore"), "") // the deploy reports the error
+	p.EnvFiles = only(p.EnvFiles, func(name string) bool {
+		isMounted := slices.ContainsFunc(p.service.Mounts, func(m compose.Mount) bool { return m.Source == name })
+		return p.service.File == "" || isMounted || rules.Keep(name, true)
+	})
+}
+
+// isSetByContainer reports whether a variable is decided before the program loads its env files.
+func (p *project) isSetByContainer(name string) bool {
+	_, isSet := p.server.env[name]
+	return p.service.File != "" && (isSet || slices.Contains(p.service.Links, name) || slices.Contains(p.service.Required, name))
+}
+
+// yields reports whether a variable of an env file replaces the one of the image. The image's
+// passwords are examples.
+func (p *project) yields(name string) bool {
+	return p.server.env[name] == "" || p.Dockerfile != "" && credential.MatchString(name)
+}
+
+// noteExamples names the variables that the user must change.
 func (p *project) noteExamples() {
+	if len(p.secrets) > fact.MaxSecrets {
+		p.notef("a component can have at most %d secrets: move plain settings from app-secrets to env", fact.MaxSecrets)
+	}
 	if p.Dockerfile == "" {
 		return
 	}
@@ -67,10 +119,5 @@ func (p *project) noteExamples() {
 	}
 	if local != nil {
 		p.notef("the value of %s names localhost: check it before the deploy", someOf(local))
-	}
-	unset := only(p.service.Unset, func(name string) bool { return !slices.Contains(p.secrets, name) })
-	if len(unset) > 0 {
-		p.notef("%s has no values for %s: add those that the app needs to env or app-secrets",
-			p.service.File, strings.Join(unset, ", "))
 	}
 }

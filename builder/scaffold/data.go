@@ -14,7 +14,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
 	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
@@ -44,7 +43,8 @@ var (
 
 // takeDotEnv lists the variables of EnvFiles as secrets. As with dotenv, other variables win.
 func (p *project) takeDotEnv() error {
-	if examples := only([]string{".env.example", ".env.sample", ".example.env"}, p.has); len(p.EnvFiles) == 0 && len(examples) > 0 {
+	examples := only([]string{".env.example", ".env.sample", ".example.env"}, p.has)
+	if len(p.EnvFiles) == 0 && len(examples) > 0 && !p.has(".env") {
 		p.notef("there is %s, but no .env: list the variables that the app needs in app-secrets", examples[0])
 	}
 	p.EnvFiles = slices.Compact(p.EnvFiles)
@@ -61,6 +61,9 @@ func (p *project) takeDotEnv() error {
 	}
 	var empty []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if p.isSetByContainer(name) {
+			continue
+		}
 		if all[name] == "" {
 			empty = append(empty, name)
 			continue
@@ -83,16 +86,13 @@ func (p *project) takeDotEnv() error {
 	if empty != nil {
 		p.notef("these variables are empty, and stay unset: %s", strings.Join(empty, ", "))
 	}
-	if len(p.secrets) > fact.MaxSecrets {
-		p.notef("a component can have at most %d secrets: move plain settings from app-secrets to env", fact.MaxSecrets)
-	}
 	return nil
 }
 
 // takeOtherEnvFiles gives the steps their own secrets where their files differ from the server's
 // variables, and names the files that no command mentions.
 func (p *project) takeOtherEnvFiles(server map[string]string) error {
-	known := slices.Clone(p.EnvFiles)
+	known := slices.Concat(p.EnvFiles, p.service.EnvFiles)
 	for i, step := range p.steps {
 		own, err := p.readEnvFiles(step.envFiles)
 		if err != nil {
@@ -256,7 +256,7 @@ func (p *project) holds(top string, matches func(name string) bool) (found bool)
 
 // privatePaths returns the env files and the data, which `files` must not contain.
 func (p *project) privatePaths() []string {
-	private := slices.Concat(projectfiles.EnvFiles(p.dir), p.EnvFiles, p.Data)
+	private := slices.Concat(projectfiles.EnvFiles(p.dir), p.EnvFiles, p.service.EnvFiles, p.Data)
 	for _, rule := range p.ignored {
 		private = append(private, only([]string{strings.TrimSuffix(rule, "/*")}, p.has)...)
 	}
@@ -329,6 +329,9 @@ func (a *Adopted) Commands() (deploy string, copyData []string) {
 	args := []string{"wasmatrix", "deploy"}
 	if len(a.Builds) > 0 {
 		args = append(args, "--build")
+	}
+	if a.HasComposeValues {
+		args = append(args, "--env-file", ComposeEnvFile)
 	}
 	for _, name := range only(a.EnvFiles, forProduction.MatchString) {
 		args = append(args, "--env-file", name)

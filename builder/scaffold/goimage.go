@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/builder/compose"
 	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
 )
 
@@ -66,7 +67,7 @@ func startsGoBuild(dir string) bool {
 		return false
 	}
 	source, err := readGoSource(os.DirFS(dir))
-	image, unread := dockerfile.Read(ownFiles{&project{dir: dir}}, "Dockerfile")
+	image, unread := dockerfile.Read(ownFiles{&project{dir: dir}}, "Dockerfile", compose.Service{})
 	if err != nil || unread != nil {
 		return false
 	}

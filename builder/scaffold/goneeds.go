@@ -175,13 +175,18 @@ func (g *goProject) missingTemplates() []string {
 // without values.
 func (g *goProject) takeVariables(readers []string) error {
 	p := &g.project
-	p.EnvFiles = only(appendNew([]string{".env"}, p.service.EnvFiles...), p.has)
-	if err := p.takeDotEnv(); err != nil || len(readers) == 0 || len(p.secrets) == 0 {
+	if p.service.File == "" || len(readers) > 0 {
+		p.EnvFiles = only([]string{".env"}, p.has)
+	}
+	p.dropUnshippedEnvFiles()
+	if err := p.takeDotEnv(); err != nil || len(readers) == 0 || len(p.EnvFiles) == 0 {
 		return err
 	}
 	text := "# The program gets this file as .env. The values come from app-secrets in wasmatrix.yaml.\n"
 	if len(readers) == 1 && strings.Contains(readers[0], "viper") { // it needs the names, but others may clear those variables
-		text += strings.Join(p.secrets, "=\n") + "=\n"
+		for _, name := range appendNew(slices.Clone(p.secrets), p.service.FromFiles...) {
+			text += name + "=\n"
+		}
 	}
 	p.created, p.files = map[string]string{emptyEnvFile: text}, append(p.files, emptyEnvFile+":"+p.guestDir+"/.env")
 	return nil

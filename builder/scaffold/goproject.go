@@ -36,7 +36,7 @@ func readGoProject(base project, choices Choices) (*project, error) {
 	}
 	unversioned, _, _ := module.SplitPathVersion(source.modules["."])
 	g := &goProject{project: base, goSource: source, names: []string{filepath.Base(base.dir), path.Base(unversioned)}}
-	images, err := g.readImages(choices.Dockerfile, g.names)
+	images, err := g.readImages(choices, g.names)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/builder/compose"
 	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
 	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -88,27 +89,33 @@ func (l layout) apply(p *program) {
 
 // readImages reads the Dockerfile that the user has given, or else all that may be for production,
 // the most likely one first.
-func (p *project) readImages(given string, ownNames []string) (images []*dockerfile.Image, _ error) {
-	if given == "none" {
+func (p *project) readImages(choices Choices, ownNames []string) (images []*dockerfile.Image, _ error) {
+	given, names := choices.Dockerfile, findDockerfiles(p.dir)
+	switch {
+	case given == "none":
 		return nil, nil
+	case given != "" && !filepath.IsLocal(p.relative(given)):
+		return nil, invalid("--dockerfile %s: must be a file in %s", given, p.dir)
+	case given != "":
+		names = []string{p.relative(given)}
 	}
-	if given != "" {
-		if !filepath.IsLocal(p.relative(given)) {
-			return nil, invalid("--dockerfile %s: must be a file in %s", given, p.dir)
+	for n, name := range names {
+		service, err := findService(compose.Request{Dir: p.dir, Dockerfile: name, Names: ownNames, Service: choices.Service})
+		if err != nil && n == 0 {
+			return nil, invalid("%w. %w. Nothing was created", err, errCompose)
 		}
-		image, err := dockerfile.Read(ownFiles{p}, p.relative(given), ownNames...)
-		if err != nil {
+		var image *dockerfile.Image
+		if err == nil {
+			image, err = dockerfile.Read(ownFiles{p}, name, service)
+		}
+		switch {
+		case err == nil:
+			images = append(images, image)
+		case given != "":
 			return nil, invalid("--dockerfile: %w", err)
+		default:
+			p.notef("%s; %s is ignored", err, name)
 		}
-		return []*dockerfile.Image{image}, nil
-	}
-	for _, name := range findDockerfiles(p.dir) {
-		image, err := dockerfile.Read(ownFiles{p}, name, ownNames...)
-		if err != nil {
-			p.notef("%s; this file is ignored", err)
-			continue
-		}
-		images = append(images, image)
 	}
 	return images, nil
 }
@@ -124,7 +131,7 @@ func findDockerfiles(dir string) (names []string) {
 		return nil
 	})
 	names = slices.DeleteFunc(names, func(name string) bool {
-		return dockerfile.NotForProduction.MatchString(releaseDirectory.ReplaceAllString(name, ""))
+		return compose.NotForProduction.MatchString(releaseDirectory.ReplaceAllString(name, ""))
 	})
 	slices.SortStableFunc(names, func(a, b string) int {
 		return cmp.Or(strings.Count(a, "/")-strings.Count(b, "/"), len(path.Base(a))-len(path.Base(b)))
@@ -215,7 +222,7 @@ func portOf(image *dockerfile.Image) string {
 func (p *project) takeVolume(image *dockerfile.Image, l layout) {
 	volumes := only(image.Volumes, func(dir string) bool { return !isBelow("/tmp", dir) && dockerfile.Known(dir) })
 	if len(volumes) != 1 || len(image.Server.Args) == 0 || l.shipped != "" ||
-		slices.ContainsFunc(image.Service.Mounts, func(m dockerfile.Mount) bool { return !m.ReadOnly && m.Target != volumes[0] }) {
+		slices.ContainsFunc(image.Service.Mounts, func(m compose.Mount) bool { return !m.ReadOnly && m.Target != volumes[0] }) {
 		return
 	}
 	named := slices.ContainsFunc(p.values(), func(value string) bool { return strings.Contains(value, volumes[0]) })

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
-	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // imageCase is a project, parts of what init writes for it, and what it must not write.
@@ -78,13 +77,13 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 				".dockerignore": "dist",
 			},
 			want: `module: "dist/main.js" build: "npm install --no-save && npx --no-install tsc" ` +
-				`env: PWD: "/app/dist" … omit-dev: true … ignored: !dist data:`,
+				`env: PWD: "/app/dist" … omit-dev: true … ignored: Dockerfile other.js web.js !dist data:`,
 		},
 		"build without packages": {
 			files: sources{
 				"Dockerfile": nodeImage + "RUN pnpm i && pnpm build\nFROM node\nCOPY --from=0 /srv/shop/dist /a\nCMD node /a/m.js",
 			},
-			want: "ignored: node_modules", not: "omit-dev",
+			want: "ignored: … node_modules", not: "omit-dev",
 		},
 		"bundle of a workspace's member": {
 			files: sources{
@@ -92,7 +91,7 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 					"COPY --from=0 /srv/shop/api/lib/m.js /a/\nCMD node /a/m.js",
 				"api/package.json": "{}",
 			},
-			want: "ignored: node_modules api/node_modules",
+			want: "ignored: … node_modules api/node_modules",
 		},
 		"build with the whole stage": {
 			files: sources{
@@ -499,54 +498,48 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 		`BASE_URL=/a npx --no-install tsc --outDir lib"`)
 }
 
-func TestComposeFileCompletesTheImage(t *testing.T) {
-	const service = "services:\n  db: {image: 'postgres:17'}\n  shop:\n    image: example/shop\n"
-	common := sources{"package.json": "{}", "web.js": "", "Dockerfile": nodeImage + "ENV A=0 TOKEN=example\nCMD node web"}
+func TestNodeAppHasOnlyTheFilesOfItsImage(t *testing.T) {
+	const top, start = "FROM node\nWORKDIR /app\n", "\nCMD node web"
+	common := sources{"package.json": viteBuild, "web.js": "", "config/default.json": "", "config/local.json": "", "assets/a.css": ""}
 	checkImages(t, common, map[string]imageCase{
-		"settings": {
-			files: sources{"c.yml": "", "compose.yaml": service + `    command: node web --title 'a b'
-    environment: {A: 1.10, B: "${B:-2}", C: "${C}", D: }
-    ports: ["80:3000"]
-    volumes: ["data:/data", "./c.yml:/etc/c.yml:ro", {type: volume, source: x, target: /srv/shop/up}]
-    healthcheck: {test: [CMD, wget, "http://127.0.0.1:3000/up"]}`},
-			want: `db (postgres:17) … knows the value of TOKEN … has no values for C, D … args: [--title, "a b"] ` +
-				`env: A: "1.10" B: "2" PORT: "3000" … "c.yml:/etc/c.yml" mkdir: [/app/up, /data] … http-check: /up`,
-		},
-		"variables for other services": {
+		"all": {files: sources{"Dockerfile": top + "COPY . ." + start}, want: "ignored: data:"},
+		"rules of the Dockerfile": {
 			files: sources{
-				"docker-compose.yml": service + "    environment: [DB_HOST=db, DB_USER=a, URL=pg://a@db/a, KIND=postgres, B=1]",
+				"Dockerfile": top + "COPY . ." + start, "Dockerfile.dockerignore": "# a\nconfig\n!config/default.json\ndist",
 			},
-			want: `left out: DB_HOST, DB_USER, KIND, URL … env: A: "0" B: "1" TOKEN`,
+			want: "ignored: config !config/default.json data:",
 		},
-		"the user's values win over examples": {
+		"only some files are allowed": {
+			files: sources{"Dockerfile": top + "COPY . ." + start, "Dockerfile.dockerignore": "*\n!*.js"},
+			want:  "ignored: * !*.js !node_modules !package.json !web.js data:",
+		},
+		"excluded": {
+			files: sources{"Dockerfile": top + "COPY --exclude=**/local.json --exclude=assets . ." + start},
+			want:  "ignored: **/local.json assets data:",
+		},
+		"removed in an earlier stage": {
+			files: sources{"Dockerfile": top + "COPY . .\nRUN rm config/l* package.json\n" + top + "COPY --from=0 /app ." + start},
+			want:  "ignored: config/local.json data:",
+		},
+		"removed before a build": {
+			files: sources{"Dockerfile": top + "COPY . .\nRUN rm -r assets config/local.json && npm run build" + start},
+			want:  "ignored: config/local.json data:",
+		},
+		"copied again": {
+			files: sources{"Dockerfile": top + "COPY --exclude=config . .\nCOPY config config" + start}, want: "ignored: data:",
+		},
+		"never copied": {
+			files: sources{"Dockerfile": top + "COPY package.json web.js ./\nCOPY config/default.json config/" + start},
+			want:  "ignored: Dockerfile assets config/local.json data:",
+		},
+		"with a linked package": {
 			files: sources{
-				"compose.yaml": service + "    environment: [B=1, 'C=${C}']", ".env": "A=sesame\nB=sesame\nC=sesame\nTOKEN=sesame",
+				"Dockerfile": top + "COPY package.json web.js ./" + start, "package.json": `{"dependencies": {"a": "file:assets"}}`,
 			},
-			want: `env: A: "0" app-secrets: [B, C, TOKEN]`, not: "sesame",
+			want: "must not read in .wasmatrixignore: Dockerfile assets config … ignored: data:",
 		},
-		"existing data": {
-			files: sources{
-				"compose.yaml": service + "    volumes: ['./state:/var/lib/shop']", ".gitignore": "state/",
-				"state/a.db": sqltext.FileMagic,
-			},
-			want: "volume put shop.web ./state /var/lib/shop … ignored: state/*", not: " files: ",
+		"from an unknown place": {
+			files: sources{"Dockerfile": top + "COPY package.json web.js ./\nCOPY --from=other /out lib" + start}, want: "ignored: data:",
 		},
-		"for development": {
-			files: sources{"compose.yaml": service + "    volumes: ['.:/srv/shop']\n    environment: [A=1]"},
-			want:  `its service shop is for development … A: "0"`,
-		},
-		"of another image": {
-			files: sources{"compose.yaml": "services: {shop: {build: {dockerfile: Other}, environment: [A=1]}}"},
-			want:  `compose.yaml is ignored … A: "0"`,
-		},
-		"only with profiles": {
-			files: sources{"compose.yaml": "services: {shop: {image: shop, profiles: [a]}}"},
-			want:  "it starts no service without a profile",
-		},
-		"anchors": {
-			files: sources{"compose.yaml": "x-a: &a {A: 1}\nx-b: &b {<<: *a, B: 2}\n" + service + "    environment: *b"},
-			want:  `env: A: "1" B: "2"`,
-		},
-		"invalid": {files: sources{"compose.yaml": "services: ["}, want: `compose.yaml is ignored … module: "web.js"`},
 	})
 }

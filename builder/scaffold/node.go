@@ -50,8 +50,9 @@ type nodeProject struct {
 	pkg      string // the directory of the server's package.json
 	manifest manifest
 	// workspace is the path to the top of the workspace that has the project's packages, or "".
-	workspace string
-	followed  int // how many scripts were read
+	workspace  string
+	followed   int // how many scripts were read
+	imageSteps int // how many of the steps the container runs, too
 }
 
 // isNodeProject reports whether a directory has a package other than a Worker or a Spin app.
@@ -77,12 +78,15 @@ func readNodeProject(base project, choices Choices) (*project, error) {
 		return nil, invalid("%s", err)
 	}
 	top.guestDir, top.deployed, top.workspace = projectDir, ".", top.findWorkspace()
-	n, err := top.findServer(choices.Dockerfile)
+	n, err := top.findServer(choices)
 	if errors.Is(err, errNoStart) && !top.has("package.json") {
 		return nil, CheckUnused(top.dir)
+	} else if errors.Is(err, errCompose) {
+		return nil, err
 	} else if err != nil {
 		return nil, invalid("%s: %s. Nothing was created", top.local("package.json"), err)
 	}
+	n.imageSteps = len(n.steps)
 	isBundle := n.workspace == "" && n.outsidePackage() != ""
 	if !isBundle { // a bundle lacks the files of migrations
 		n.takeMigrations()
@@ -105,6 +109,9 @@ func readNodeProject(base project, choices Choices) (*project, error) {
 	n.followPrisma()
 	n.keepBuilds()
 	n.trimPackages()
+	if err := n.ignoreWhatTheImageLacks(); err != nil {
+		return nil, invalid("%s", err)
+	}
 	n.noteObstacles()
 	n.imports = n.dependencies()
 	switch {

@@ -15,13 +15,20 @@ import (
 // envFileByMode matches code that names the file for production, or computes its name.
 var envFileByMode = regexp.MustCompile("['\"`/]\\.env(\\.production['\"`]|\\.?\\$\\{|\\.['\"] *\\+)")
 
+// loadsEnv matches the packages and the code that load env files.
+var loadsEnv = regexp.MustCompile(`dotenv|loadEnvFile|[/'"\x60]\.env\b|"(next|@next/env|@nestjs/config|@fastify/env|env-schema|` +
+	`@adonisjs/core|@strapi/strapi|@prisma/client)"`)
+
 // takeVariablesAndData finds the files that must not be deployed with the project.
 func (n *nodeProject) takeVariablesAndData() error {
 	if n.EnvFiles = n.server.envFiles; len(n.EnvFiles) == 0 {
 		n.EnvFiles = n.usualEnvFiles()
+		if n.service.File != "" && !n.loadsEnvFile() {
+			n.EnvFiles = nil
+		}
 	}
-	for _, name := range only(n.service.EnvFiles, n.has) {
-		n.EnvFiles = appendNew(n.EnvFiles, name)
+	n.dropUnshippedEnvFiles()
+	for _, name := range n.service.EnvFiles {
 		n.ignoreEnvFile(name)
 	}
 	if err := n.takeDotEnv(); err != nil {
@@ -75,6 +82,11 @@ func (n *nodeProject) usualEnvFiles() []string {
 		return only([]string{".env", ".env.production"}, n.has)
 	}
 	return []string{".env"} // dotenv reads no other file
+}
+
+// loadsEnvFile reports whether the server may read an env file by itself.
+func (n *nodeProject) loadsEnvFile() bool {
+	return loadsEnv.MatchString(n.dependencies()+n.server.env["NODE_OPTIONS"]) || n.codeMatches(loadsEnv)
 }
 
 // codeMatches reports whether a script of the project itself has a match.

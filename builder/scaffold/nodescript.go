@@ -162,12 +162,12 @@ func (n *nodeProject) takeBuild(c dockerfile.Command) bool {
 	case script == "build", line == n.manifestOf(pkg).Scripts["build"]:
 		n.addBuild(pkg, n.packageManager()+" run build")
 		return true
-	case script == "" && !dockerfile.BuildTool.MatchString(line):
+	case script == "" && !dockerfile.BuildTool.MatchString(line), len(secretsOf(n.image.Service).in(line)) > 0:
 		return false
 	}
 	env := n.variablesOf(c)
 	maps.DeleteFunc(env, func(name, value string) bool { return value == n.image.Server.Env[name] || path.IsAbs(value) })
-	n.addBuild(pkg, assignments(env)+toolLine(c.Args))
+	n.addBuild(pkg, assignments(env, secretsOf(n.image.Service))+toolLine(c.Args))
 	return true
 }
 
@@ -258,13 +258,17 @@ func (n *nodeProject) takeOptions(env map[string]string, options []option) (envF
 	return envFiles
 }
 
-// variablesOf leaves out empty variables, so that PIN=$PIN doesn't hide the PIN of .env.
+// variablesOf leaves out empty variables, so that PIN=$PIN doesn't hide the PIN of .env. With
+// Compose, all variables of the container are known.
 func (n *nodeProject) variablesOf(c dockerfile.Command) map[string]string {
 	env := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(c.Env)) {
-		if value := c.Env[name]; !dockerfile.Known(value) {
+		value := c.Env[name]
+		_, isOfContainer := n.image.Server.Env[name]
+		isSet := value != "" || isOfContainer && n.image.Service.File != ""
+		if !dockerfile.Known(value) {
 			n.notef("a script computes the variable %s: add it to env or app-secrets", name)
-		} else if value != "" && name != envFilesVariable && (name != "PORT" || value != cmp.Or(portOf(n.image), defaultPort)) {
+		} else if isSet && name != envFilesVariable && (name != "PORT" || value != cmp.Or(portOf(n.image), defaultPort)) {
 			env[name] = value
 		}
 	}

@@ -29,8 +29,9 @@ var (
 
 // findServer returns the project with its server, its steps and its build. They come from the first
 // image that starts a server of the project, or else from the start script.
-func (n *nodeProject) findServer(given string) (*nodeProject, error) {
-	images, err := n.readImages(given, []string{n.App, path.Base(n.manifest.Name)})
+func (n *nodeProject) findServer(choices Choices) (*nodeProject, error) {
+	given := choices.Dockerfile
+	images, err := n.readImages(choices, []string{n.App, path.Base(n.manifest.Name)})
 	if err != nil {
 		return nil, err
 	}

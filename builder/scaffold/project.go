@@ -14,7 +14,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
+	"github.com/wasmatrix/wasmatrix/builder/compose"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -66,7 +66,8 @@ type project struct {
 
 	migrations, database string // as in the app file
 
-	service dockerfile.Service
+	service compose.Service
+	omitted []string          // the variables of env files that only Compose reads
 	mounted []string          // the directories in which a container has its data
 	secrets []string          // names of variables
 	ignored []string          // the lines of .wasmatrixignore
@@ -104,6 +105,8 @@ type Choices struct {
 	// Module is the directory of a Go program or the name of one in Rust, and Dockerfile a file or
 	// "none". Paths are relative to the project.
 	Module, Dockerfile string
+	// Service is the name of one in the Compose file, or "none".
+	Service string
 	// RustVersion is the minor version of the user's compiler.
 	RustVersion int
 	// Ask returns the one of several programs that the user chooses, or "".
@@ -123,6 +126,9 @@ type Adopted struct {
 	HasDatabases           bool // among the Data
 	// Unset has the secrets for which no env file has a value that is meant for production.
 	Unset []string
+	// HasComposeValues is set if init has written [ComposeEnvFile]. InsertsValues is set if each
+	// deploy needs that file, because the app file refers to its variables.
+	HasComposeValues, InsertsValues bool
 
 	guestDir    string            // where the guest expects the project's data; "" stands for /
 	dataTargets map[string]string // the guest's paths for directories of data that are elsewhere
@@ -153,8 +159,16 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 	}
 	p.Module, p.Builds = p.server.module, p.buildLines()
 	p.checkMounts()
+	p.noteUnreadCompose(choices)
+	values, err := p.takePrivateValues()
+	if err != nil {
+		return nil, err
+	}
 	p.noteExamples()
 	var made creation
+	if err := p.writePrivateValues(&made, values); err != nil {
+		return nil, errors.Join(err, made.undo())
+	}
 	if len(p.ignored) > 0 {
 		switch err := made.write(filepath.Join(dir, ignoreFile), []byte(strings.Join(p.ignored, "\n")+"\n")); {
 		case errors.Is(err, os.ErrExist):
@@ -223,7 +237,7 @@ func (p *project) appFile() (text string) {
 	text += list("watch", p.watched)
 	role := "http: /"
 	if p.check != "" {
-		role += "\n    http-check: " + scalar(p.check)
+		role += "\n    http-check: " + p.withReferences(scalar(p.markSecrets(p.check)[0]))
 	}
 	text += p.settings(p.server, role)
 	for n, step := range p.steps {
@@ -253,7 +267,7 @@ func stepSecret(app string, index int, variable string) string {
 
 // settings returns the rest of a component. The role is the line that makes it a server or a step.
 func (p *project) settings(of program, role string) string {
-	text, env := list("build-tags", p.tags)+list("args", of.args), map[string]string{}
+	text, env := list("build-tags", p.tags)+p.withReferences(list("args", p.markSecrets(of.args...))), map[string]string{}
 	maps.Copy(env, of.env)
 	if of.dir != "/" && p.deployed == "" || of.dir != projectDir && p.deployed != "" {
 		env["PWD"] = of.dir
@@ -262,13 +276,14 @@ func (p *project) settings(of program, role string) string {
 		text += "    env:\n"
 	}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
-		text += fmt.Sprintf("      %s: %s\n", scalar(name), quoted(env[name]))
+		text += fmt.Sprintf("      %s: %s\n", scalar(name), p.withReferences(quoted(p.markSecrets(env[name])[0])))
 	}
 	text += list("app-secrets", only(p.secrets, func(name string) bool {
 		return env[name] == "" && !slices.Contains(of.ownSecrets, name)
 	}))
 	isServer, dir, mounts := strings.HasPrefix(role, "http"), p.deployed, p.files
 	if isServer {
+		text += list("omit-env", p.omitted)
 		dir, mounts = cmp.Or(p.serverDir, dir), slices.Concat(mounts, p.serverFiles)
 	}
 	if dir != "" {

@@ -100,7 +100,7 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 	used, readsEnv := slices.Clone(a.inserted), len(a.secrets) > 0
 	var paths, others, minor, mounted []string
 	for _, c := range a.Components {
-		used = append(used, assignedBy(c)...)
+		used = slices.Concat(used, assignedBy(c), c.Get("omit-env").Words)
 		if runsProgram(c) {
 			paths = append(paths, existing(a.Local(cmp.Or(c.Text("project"), ".")), ".env", ".env.production")...)
 		}
@@ -125,7 +125,7 @@ func (a *Source) unusedDotEnv(envFiles []string) (all []caution) {
 		})
 		if used = append(used, lost...); len(lost) > 0 {
 			all = append(all, caution{fmt.Sprintf("the app runs without these variables of %s: %s; list them in `app-secrets` "+
-				"and deploy with --env-file, or set them in `env`, where \"\" leaves one out", file, strings.Join(lost, ", ")), severity})
+				"and deploy with --env-file, set them in `env`, or list them in `omit-env`", file, strings.Join(lost, ", ")), severity})
 		}
 	}
 	seen := map[string]bool{}

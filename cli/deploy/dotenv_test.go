@@ -22,6 +22,7 @@ func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
 		{"app-secrets: PIN", "deploy --env-file other", "[stop: the app runs without these variables of --env-file: KEY;"},
 		{"app-secrets: ONLY_IN_SHELL", "deploy", `SHELL="" [stop: the app runs without these variables of .env: PIN;`},
 		{"", "deploy", "[stop: the app runs without these variables of .env: PIN;"},
+		{"omit-env: [PIN]", "deploy --env-file other", "[stop: the app runs without these variables of --env-file: KEY;"},
 		{"env: {PIN: ''}", "deploy --env-file other", "[stop: the app runs without these variables of --env-file: KEY;"},
 		{"count: 0", "deploy --env-file other", "[]"},
 		{"env: {PIN: ''}, build: make", "deploy --env-file other", "[]"},

@@ -40,6 +40,7 @@ func Settings() []appfile.Setting {
 			Name: "app-secrets", Kind: appfile.List,
 			Help: "variables that the guest needs from the secrets APP.VARIABLE; deploy --env-file stores their values",
 		},
+		{Name: "omit-env", Kind: appfile.List, Help: "variables of env files that the guest runs without, on purpose"},
 		{Name: "build", Kind: appfile.Script, Help: "a shell command that builds the component; deploy and dev run it after a change"},
 		{Name: "build-tags", Kind: appfile.List, Help: "build tags for a Go program, in addition to those of GOFLAGS"},
 		{Name: "mkdir", Kind: appfile.List, Help: "absolute paths of directories that exist when the guest starts"},
