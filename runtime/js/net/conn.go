@@ -21,7 +21,7 @@ var Functions = native.Functions{
 	"netShutdown": withConn(shutdown), "netClose": closeConn, "netStartTLS": withConn(startTLS),
 	"netLookup": lookup, "netRecords": records, "netFamily": family, "netReach": reach, "netLimitsCiphers": limitsCiphers,
 	"netUpgrade": withConn(upgrade), "netSend": withConn(sendMessage), "netReceive": withConn(receiveMessage),
-	"netGoodbye": withConn(sayGoodbye), "netRoots": hostRoots,
+	"netGoodbye": withConn(sayGoodbye), "netRoots": hostRoots, "netAddress": describeAddress,
 }
 
 const (

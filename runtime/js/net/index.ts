@@ -2,7 +2,7 @@
 
 import { host } from '../core/host';
 import { callable, withoutNew } from '../node/callable';
-import { lacks } from '../node/lacking';
+import { BlockList, SocketAddress } from './blocklist';
 import { initServer, Server } from './server';
 import { connect, Socket } from './socket';
 
@@ -11,7 +11,8 @@ const isIP = (text: unknown): number => (/%.*[^a-z\d.:-]/is.test(`${text}`) ? 0 
 const [socket, server] = [withoutNew(Socket), callable('Server', Server, initServer)];
 
 export default {
-  ...lacks('net', 'BlockList SocketAddress'),
+  BlockList,
+  SocketAddress,
   Socket: socket,
   Stream: socket,
   Server: server,

@@ -2,6 +2,7 @@ package jsnet
 
 import (
 	"context"
+	"encoding/hex"
 	"net"
 	"net/netip"
 
@@ -33,6 +34,13 @@ func records(c *native.Call) (any, error) {
 		found, err := session.Records(ctx, net.DefaultResolver, kind, name)
 		return found, coded(err)
 	}), err
+}
+
+// describeAddress returns the usual text for an address, and its 16 bytes in hex. It drops a zone.
+func describeAddress(c *native.Call) (any, error) {
+	address, err := netip.ParseAddr(c.Text(0))
+	bytes := address.As16()
+	return []any{address.WithZone("").String(), hex.EncodeToString(bytes[:])}, err
 }
 
 // family returns 4 or 6 for an address, and otherwise 0.

@@ -22,6 +22,7 @@ const (
 
 // The ids of sections, types and instructions.
 const (
+	secCustom                                                       = 0
 	secType, secImport, secFunction, secTable, secMemory, secGlobal = 1, 2, 3, 4, 5, 6
 	secExport, secStart, secElement, secCode, secData, secDataCount = 7, 8, 9, 10, 11, 12
 
@@ -69,6 +70,7 @@ type adapter struct {
 	outline
 
 	data      []segment
+	custom    [][]byte // sections, each with its name first
 	sections  map[byte][]byte
 	functions []uint32 // their types
 	imported  uint32   // the number of functions
@@ -87,8 +89,11 @@ func adapt(module []byte) (*adapter, []byte, error) {
 	}
 	a := &adapter{sections: map[byte][]byte{}, outline: outline{Start: -1, Imports: []entity{}, Exports: []entity{}}}
 	for r := (wasmbin.Reader{Bytes: module, At: wasmbin.HeaderSize}); r.More(); {
-		id := r.Byte()
-		a.sections[id] = r.Sized().Bytes
+		id, content := r.Byte(), r.Sized().Bytes
+		a.sections[id] = content
+		if id == secCustom {
+			a.custom = append(a.custom, content)
+		}
 	}
 	a.each(secType, func(r *wasmbin.Reader) {
 		r.Byte()
@@ -116,6 +121,17 @@ func adapt(module []byte) (*adapter, []byte, error) {
 	}
 	a.sections = nil
 	return a, adapted, a.err
+}
+
+// customSections returns the contents of those with a name.
+func (a *adapter) customSections(name string) (all []any) {
+	for _, section := range a.custom {
+		r := wasmbin.Reader{Bytes: section}
+		if string(r.Sized().Bytes) == name {
+			all = append(all, r.Rest())
+		}
+	}
+	return all
 }
 
 // each reads the items of a section.

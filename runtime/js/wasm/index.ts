@@ -38,6 +38,11 @@ class Module {
     return fileOf(of)[1].imports.map(({ module, name, kind }) => ({ module, name, kind: kinds[kind] }));
   }
 
+  static customSections(of: unknown, name: unknown): ArrayBuffer[] {
+    if (name === undefined) throw new TypeError('the second argument must be the name of a section');
+    return host.wasmCustomSections(fileOf(of)[0], `${name}`).map((bytes) => bytes.slice().buffer);
+  }
+
   static exports(of: unknown): object[] {
     return fileOf(of)[1].exports.map(({ name, kind }) => ({ name, kind: kinds[kind] }));
   }

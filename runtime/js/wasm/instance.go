@@ -23,6 +23,13 @@ var Functions = native.Functions{
 		}
 		return native.AsJSON(code.outline)
 	},
+	"wasmCustomSections": func(c *native.Call) (any, error) {
+		code, err := codeOf(c)
+		if err != nil {
+			return nil, err
+		}
+		return code.customSections(c.Text(1)), nil
+	},
 	"wasmFind": find, "wasmInstantiate": instantiate, "wasmClose": ofInstance(closeInstance), "wasmCall": ofInstance(callExport),
 	"wasmGrow": ofInstance(grow), "wasmSave": ofInstance(save), "wasmGlobal": ofInstance(accessGlobal),
 	"wasmTable": ofInstance(accessTable),

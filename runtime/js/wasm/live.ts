@@ -29,6 +29,7 @@ declare module '../core/host' {
   interface Host {
     wasmFind(bytes: Uint8Array): [name: string, refusal: string];
     wasmOutline(file: string): Outline;
+    wasmCustomSections(file: string, name: string): Uint8Array[];
     wasmInstantiate(file: string, memory: Uint8Array, saved: Uint8Array | undefined): number;
     wasmSave(instance: number): [state: Uint8Array, complete: boolean];
     wasmClose(instance: number): void;

@@ -60,3 +60,24 @@ test('the error of a handshake has the address', async () => {
 test('a TLSSocket for a server is refused', () => {
   assert.throws(() => new tls.TLSSocket(new net.Socket(), { isServer: true }), /lacks the option isServer/);
 });
+
+test('a BlockList compares addresses of both families', () => {
+  const list = new net.BlockList();
+  list.addSubnet('192.0.2.9', 24);
+  list.addSubnet('2001:DB8:0::', 32, 'IPv6');
+  list.addRange('10.0.0.5', '10.0.1.0');
+  list.addAddress(net.SocketAddress.parse('[::ffff:1.2.3.4]:81'));
+  list.addRange('::', '1::', 'ipv6');
+  const copy = new net.BlockList();
+  copy.fromJSON(JSON.stringify(list));
+  for (const [address, family, blocked] of [
+    ['192.0.2.0', 'ipv4', true], ['192.0.3.0', 'ipv4', false], ['::ffff:c000:2ff', 'ipv6', true], ['10.0.0.4', 'ipv4', false],
+    ['10.0.1.0', 'ipv4', true], ['1.2.3.4', 'ipv4', true], ['2001:db8::1%lo', 'ipv6', true], ['2001:db8::1', 'ipv4', false],
+    ['2001:db9::', 'ipv6', false], ['example.com', 'ipv4', false],
+  ])
+    assert.deepEqual([address, list.check(address, family), copy.check(address, family)], [address, blocked, blocked]);
+  assert.deepEqual(list.rules.slice(2), ['Range: IPv4 10.0.0.5-10.0.1.0', 'Subnet: IPv6 2001:db8::/32', 'Subnet: IPv4 192.0.2.9/24']);
+  assert.throws(() => list.addAddress('::1'), /Invalid socket address/);
+  assert.throws(() => list.addSubnet('1.2.3.4', 33), /out of range/);
+  assert.throws(() => list.addRange('1.2.3.4', '1.2.3.3'), /'start' is invalid/);
+});

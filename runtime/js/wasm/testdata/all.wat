@@ -1,5 +1,6 @@
 (module
   (import "js" "call" (func $call (param i32) (result i32)))
+  (@custom "tag" "\07\09") (@custom "other" "x") (@custom "tag" "")
   (memory (export "memory") 1)
   (data (i32.const 0) "\07")
   (global $count (export "count") (mut i64) (i64.const 0))

@@ -77,3 +77,8 @@ test('an imported memory must fit, and bytes are refused', async () => {
   await assert.rejects(link(memory), WebAssembly.LinkError);
   await assert.rejects(WebAssembly.instantiate(new Uint8Array(8)), /CompileError.*import the file/);
 });
+
+test('a module has its custom sections', () => {
+  const named = (name) => WebAssembly.Module.customSections(code, name).map((buffer) => [...new Uint8Array(buffer)]);
+  assert.deepEqual([named('tag'), named('none')], [[[7, 9], []], []]);
+});
