@@ -26,8 +26,33 @@ var asOnLinux = map[string]string{
 	"github.com/shirou/gopsutil/v4/disk": "disk",
 }
 
+// otherDirent gives WASI's entry of a directory another name, since programs expect that of Linux.
+var otherDirent = strings.NewReplacer("type Dirent struct", "type WasmatrixDirent struct", "Dirent{}", "WasmatrixDirent{}")
+
+func renameDirent(files overlay, p *program) error {
+	for _, name := range []string{"syscall", "internal/poll", "os"} {
+		pkg := p.find(name)
+		if pkg == nil {
+			continue
+		}
+		sources, err := sourcesOf(files, pkg, pkg.Dir)
+		if err != nil {
+			return fmt.Errorf("read package %s: %w", name, err)
+		}
+		for file, source := range sources {
+			if changed := otherDirent.Replace(source); changed != source {
+				files[file] = changed
+			}
+		}
+	}
+	return nil
+}
+
 // addLinuxCalls changes the packages in asOnLinux. It follows the stubs and the hooks.
 func addLinuxCalls(tool *toolchain, files overlay, p *program) error {
+	if err := renameDirent(files, p); err != nil {
+		return err
+	}
 	for _, name := range slices.Sorted(maps.Keys(asOnLinux)) {
 		pkg := p.find(name)
 		if pkg == nil || pkg.Dir == "" {

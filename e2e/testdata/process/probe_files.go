@@ -7,8 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,6 +21,32 @@ func init() {
 		f := must(os.Open(put(d+"config", "first")))
 		defer f.Close()
 		return say(os.Rename(put(d+"draft", "second"), d+"config"), get(d+"config"), string(must(io.ReadAll(f))), get(d+"draft"))
+	})
+	same("file-entries-of-linux", func() string {
+		d := newDir()
+		for n := range 40 {
+			put(d+strings.Repeat("n", 1+6*n), "")
+		}
+		fd := must(syscall.Open(d, syscall.O_RDONLY, 0))
+		defer syscall.Close(fd)
+		list := func(size int) (names []string, kinds []uint8) {
+			for buf := make([]byte, size+280); ; {
+				n := must(unix.ReadDirent(fd, buf[:size]))
+				if n == 0 {
+					return slices.Sorted(slices.Values(names)), slices.Compact(slices.Sorted(slices.Values(kinds)))
+				}
+				for at := 0; at < n; {
+					e := (*syscall.Dirent)(unsafe.Pointer(&buf[at]))
+					at, kinds = at+int(e.Reclen), append(kinds, e.Type)
+				}
+				_, _, names = unix.ParseDirent(buf[:n], -1, names)
+			}
+		}
+		made := say(os.Mkdir(d+"dir", 0o700), os.Symlink("dir", d+"link"), errOf(syscall.ReadDirent(fd, make([]byte, 8))))
+		small, kinds := list(280)
+		must(syscall.Seek(fd, 0, io.SeekStart))
+		large, _ := list(8192)
+		return say(made, len(small), small[:4], kinds, slices.Equal(small, large), errOf(syscall.Getdents(999, make([]byte, 280))))
 	})
 	same("file-holes", func() string {
 		f, tail := must(os.Create(newDir()+"holes")), make([]byte, 3)

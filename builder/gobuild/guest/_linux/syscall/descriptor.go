@@ -10,6 +10,7 @@ import (
 type description struct {
 	fd, flags   int
 	knownInode  uint64
+	listed      uint64  // the position in a directory
 	device      *device // nil for the node's files
 	nonblocking bool    // of a device
 }
@@ -212,6 +213,8 @@ func Ftruncate(fd int, size int64) error {
 
 func Seek(fd int, offset int64, whence int) (int64, error) {
 	switch d := ownDescription(fd); {
+	case whence == WHENCE_SET && seekListing(fd, offset):
+		return offset, nil
 	case d == nil:
 		return wasiSeek(fd, offset, whence)
 	case d.device.stream:

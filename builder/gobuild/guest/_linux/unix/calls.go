@@ -19,6 +19,7 @@ func Fdatasync(fd int) error                     { return syscall.Fdatasync(fd) 
 func Flock(fd, how int) error                    { return syscall.Flock(fd, how) }
 func Fsync(fd int) error                         { return syscall.Fsync(fd) }
 func Ftruncate(fd int, size int64) error         { return syscall.Ftruncate(fd, size) }
+func Getdents(fd int, b []byte) (int, error)     { return syscall.Getdents(fd, b) }
 func Getpagesize() int                           { return syscall.WasmatrixPage }
 func Getrlimit(resource int, l *Rlimit) error {
 	return syscall.Getrlimit(resource, (*syscall.Rlimit)(l))
@@ -31,7 +32,11 @@ func Pipe2(fds []int, flags int) error               { return syscall.Pipe2(fds,
 func Pread(fd int, b []byte, at int64) (int, error)  { return syscall.Pread(fd, b, at) }
 func Pwrite(fd int, b []byte, at int64) (int, error) { return syscall.Pwrite(fd, b, at) }
 func Read(fd int, b []byte) (int, error)             { return syscall.Read(fd, b) }
-func SetNonblock(fd int, nonblocking bool) error     { return syscall.SetNonblock(fd, nonblocking) }
+func ReadDirent(fd int, b []byte) (int, error)       { return syscall.ReadDirent(fd, b) }
+func ParseDirent(b []byte, most int, names []string) (consumed, count int, _ []string) {
+	return syscall.ParseDirent(b, most, names)
+}
+func SetNonblock(fd int, nonblocking bool) error { return syscall.SetNonblock(fd, nonblocking) }
 func Setrlimit(resource int, l *Rlimit) error {
 	return syscall.Setrlimit(resource, (*syscall.Rlimit)(l))
 }
