@@ -7,10 +7,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // typedPath matches a string that ends with the path of a file in TypeScript.
 var typedPath = regexp.MustCompile("[\"'`}]([\\w./-]+\\.[cm]?tsx?)[\"'`]")
+
+// scriptPath is like typedPath, and also matches JavaScript.
+var scriptPath = regexp.MustCompile("[\"'`}]([\\w./-]+\\.[cm]?[jt]sx?)[\"'`]")
 
 // withChildren adds the imports of the files that a project may start as a child or a worker. Only
 // TypeScript needs that, for the paths of tsconfig.json.
@@ -26,7 +30,7 @@ func (b *bundler) withChildren(ctx context.Context, imports []fileImport) []file
 	}
 	add(imports)
 	for n := 0; n < len(files); n++ {
-		for _, child := range b.namedBy(files[n]) {
+		for _, child := range b.namedBy(files[n], typedPath) {
 			if seen[child] {
 				continue
 			}
@@ -39,14 +43,48 @@ func (b *bundler) withChildren(ctx context.Context, imports []fileImport) []file
 	return imports
 }
 
-// namedBy returns the project's files in TypeScript that the strings of a file name, relative to
-// that file or to the project.
-func (b *bundler) namedBy(file string) (named []string) {
+// addOnsOfChildren returns notes on the add-ons of the files that a project may start as a child or
+// a worker. imports are those of its main file.
+func (b *bundler) addOnsOfChildren(ctx context.Context, imports []fileImport) (notes []string) {
+	own := []string{b.relative(b.entry)}
+	for _, i := range imports {
+		if !isInPackage("/"+i.file) && !isAbove(i.file) && !slices.Contains(own, i.file) {
+			own = append(own, i.file)
+		}
+	}
+	var children []string
+	for _, file := range own {
+		source, _ := os.ReadFile(b.absolute(file)) // the build has reported an error
+		if mentions(source, "child_process", "worker_threads") {
+			children = append(children, b.namedBy(file, scriptPath)...)
+		}
+	}
+	for _, file := range slices.Compact(slices.Sorted(slices.Values(children))) {
+		if slices.Contains(own, file) {
+			continue
+		}
+		child := &bundler{Options: b.Options, entry: b.absolute(file), program: program{named: []string{}}}
+		result, err := child.checked(child.buildProcess(ctx))
+		if err != nil { // the string may name a file for browsers
+			continue
+		}
+		for _, note := range result.Notes {
+			if strings.HasPrefix(note, lacksAddOns) {
+				notes = append(notes, file+": "+note)
+			}
+		}
+	}
+	return notes
+}
+
+// namedBy returns the project's files that the strings of a file name, relative to that file or to
+// the project. The pattern is typedPath or scriptPath.
+func (b *bundler) namedBy(file string, pattern *regexp.Regexp) (named []string) {
 	source, _ := os.ReadFile(b.absolute(file)) // the build has reported an error
-	if !mentions(source, ".ts", ".mts", ".cts") {
+	if pattern == typedPath && !mentions(source, ".ts", ".mts", ".cts") {
 		return nil
 	}
-	for _, match := range typedPath.FindAllSubmatch(source, -1) {
+	for _, match := range pattern.FindAllSubmatch(source, -1) {
 		for _, dir := range []string{path.Dir(file), "."} {
 			name := path.Join(dir, string(match[1]))
 			if !filepath.IsLocal(name) || isInPackage("/"+name) {

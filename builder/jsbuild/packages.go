@@ -86,6 +86,8 @@ func installedIn(name, from string) string {
 	return ""
 }
 
+const lacksAddOns = "scripts can't load the native add-ons of "
+
 // replacements returns notes on the packages that don't run as they are installed.
 func replacements(out bundle) (notes []string) {
 	for _, path := range modulesIn(out, replaced) {
@@ -98,7 +100,7 @@ func replacements(out bundle) (notes []string) {
 		}
 	}
 	if slices.Sort(addOns); len(addOns) > 0 {
-		notes = append(notes, "scripts can't load the native add-ons of "+strings.Join(slices.Compact(addOns), ", ")+
+		notes = append(notes, lacksAddOns+strings.Join(slices.Compact(addOns), ", ")+
 			"; unless they are optional, use packages in JavaScript or WebAssembly")
 	}
 	return notes

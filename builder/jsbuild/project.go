@@ -67,7 +67,8 @@ func (b *bundler) buildProject(ctx context.Context) (*Result, error) {
 	if start.Mode = "production"; b.Development {
 		start.Mode = "development"
 	}
-	start.Links, result.Notes = linksOf(b.withChildren(ctx, imports)), append(result.Notes, importsFromAbove(imports)...)
+	start.Links = linksOf(b.withChildren(ctx, imports))
+	result.Notes = slices.Concat(result.Notes, importsFromAbove(imports), b.addOnsOfChildren(ctx, imports))
 	code, err := new(Translator).Translate(b.entry)
 	if err != nil {
 		return nil, invalid("read the module: %w", err)
