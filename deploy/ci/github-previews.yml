@@ -57,6 +57,10 @@ jobs:
           elif [ -f package-lock.json ]; then npm ci
           elif [ -f package.json ]; then npm install
           fi
+          if [ -f Cargo.toml ]; then
+            rustup target add wasm32-wasip2
+            sudo apt-get update && sudo apt-get install --yes clang wasi-libc
+          fi
       - name: Sign in through SSH
         if: vars.CLUSTER_SSH != ''
         env:

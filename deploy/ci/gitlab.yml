@@ -27,6 +27,13 @@ default:
       elif [ -f package-lock.json ]; then npm ci
       elif [ -f package.json ]; then npm install
       fi
+    - |
+      if [ -f Cargo.toml ]; then
+        export PATH="$HOME/.cargo/bin:$PATH"
+        command -v rustup || curl -fsSL https://sh.rustup.rs | sh -s -- -y --profile minimal
+        rustup target add wasm32-wasip2
+        apt-get update && apt-get install --yes clang wasi-libc
+      fi
 
 .sign-in: &sign-in |
   if [ -n "$CLUSTER_SSH" ]; then
