@@ -34,22 +34,22 @@ type Request struct {
 }
 
 // Find returns the service that runs a Dockerfile's image. The Compose file is beside the
-// Dockerfile, or at the top of the project. Without such a service, the result has only Notes. Find
+// Dockerfile, or at the top of the project. Without such a service, the result has no File. Find
 // returns an error if Compose would refuse the files, or if several services may be the server.
-func Find(r Request) (Service, error) {
+func Find(r Request) (found Service, _ error) {
 	for _, dir := range slices.Compact([]string{path.Dir(r.Dockerfile), "."}) {
 		files, err := r.filesIn(dir)
-		if err != nil {
-			return Service{}, err
+		if err == nil {
+			found, err = r.find(dir, files, found)
 		}
-		if len(files) > 0 {
-			return r.find(dir, files)
+		if err != nil || found.File != "" {
+			return found, err
 		}
 	}
 	if r.Service != "" {
 		return Service{}, fmt.Errorf("the project has no Compose file with the service %s", r.Service)
 	}
-	return Service{}, nil
+	return found, nil
 }
 
 // FileIn returns the name of the Compose file that a directory has, or "".
@@ -90,30 +90,31 @@ func (r Request) filesIn(dir string) (files []string, _ error) {
 
 func isEmpty(text string) bool { return text == "" }
 
-func (r Request) find(dir string, files []string) (Service, error) {
-	file := r.relative(files[0])
-	p, err := r.load(dir, files)
-	if err != nil {
-		return Service{}, fmt.Errorf("%s: %w", file, err)
-	}
-	name, err := r.choose(p)
-	if err == nil && r.Service == "" && r.isForDevelopment(p.Services[name]) {
-		err = unfit("its service " + name + " is for development")
-	}
-	why, isUnfit := errors.AsType[unfit](err)
-	switch last := len(files) - 1; {
-	case isUnfit && last > 0:
-		s, err := r.find(dir, files[:last])
-		s.Notes = append(s.Notes, fmt.Sprintf("%s is ignored: %s", r.relative(files[last]), why))
-		return s, err
-	case isUnfit:
-		return Service{Notes: []string{fmt.Sprintf("%s is ignored: %s", file, why)}}, nil
-	case err != nil:
-		return Service{}, fmt.Errorf("%s: %w", file, err)
-	}
-	s, err := r.describe(p, name, file)
-	if err != nil {
-		return Service{}, fmt.Errorf("%s: %w", file, err)
+// find completes a service that has only what earlier files have left: notes and private files. If
+// the files have no server for production, it tries again without the last one.
+func (r Request) find(dir string, files []string, s Service) (Service, error) {
+	for ; len(files) > 0; files = files[:len(files)-1] {
+		p, err := r.load(dir, files)
+		name := ""
+		if err == nil {
+			s.Private = append(s.Private, r.existing(p.privateFiles())...)
+			name, err = r.choose(p)
+		}
+		if err == nil && r.Service == "" && r.isForDevelopment(p.Services[name]) {
+			err = unfit("its service " + name + " is for development")
+		}
+		if why, ok := errors.AsType[unfit](err); ok {
+			s.Notes = append(s.Notes, fmt.Sprintf("%s is ignored: %s", r.relative(files[len(files)-1]), why))
+			continue
+		}
+		s.File = r.relative(files[0])
+		if err == nil {
+			err = s.describe(r, p, name)
+		}
+		if err != nil {
+			return Service{}, fmt.Errorf("%s: %w", s.File, err)
+		}
+		break
 	}
 	return s, nil
 }
@@ -124,6 +125,7 @@ type project struct {
 
 	dotEnv   []string          // the paths of the files that have its variables
 	inserted map[string]string // the variables that its files have asked for
+	unset    []string          // those that have no value
 }
 
 func (r Request) load(dir string, files []string) (*project, error) {
@@ -146,6 +148,10 @@ func (r Request) load(dir string, files []string) (*project, error) {
 	}
 	p.dotEnv = options.EnvFiles
 	p.Project, err = options.LoadProject(context.Background())
+	if unset := slices.Compact(slices.Sorted(slices.Values(p.unset))); err != nil && len(unset) > 0 {
+		return nil, fmt.Errorf("%w; these variables have no value, so check whether .env must set them: %s", err,
+			strings.Join(unset, ", "))
+	}
 	return p, err
 }
 
@@ -161,6 +167,8 @@ func (p *project) substitute(text string, lookup template.Mapping) (string, erro
 			value, isSet := lookup(name)
 			if isSet {
 				p.inserted[name] = value
+			} else {
+				p.unset = append(p.unset, name)
 			}
 			return value, isSet
 		}, template.WithoutLogging)

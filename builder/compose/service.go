@@ -31,6 +31,8 @@ type Service struct {
 
 	Variables
 
+	// Private are the files with variables or secrets of any service, also of an ignored one.
+	Private []string
 	// Others are the other services, with their images.
 	Others []string
 	// Notes say what the other fields lack.
@@ -46,11 +48,9 @@ type Mount struct {
 	ReadOnly        bool
 }
 
-func (r Request) describe(p *project, name, file string) (Service, error) {
+func (s *Service) describe(r Request, p *project, name string) error {
 	c := p.Services[name]
-	s := Service{
-		File: file, Name: name, Entrypoint: c.Entrypoint, Command: c.Command, WorkingDir: c.WorkingDir, Check: checkOf(c.HealthCheck),
-	}
+	s.Name, s.Entrypoint, s.Command, s.WorkingDir, s.Check = name, c.Entrypoint, c.Command, c.WorkingDir, checkOf(c.HealthCheck)
 	if c.Build != nil {
 		s.Context, s.Target, s.Args = r.inProject(c.Build.Context), c.Build.Target, c.Build.Args.ToMapping()
 	}
@@ -72,12 +72,12 @@ func (r Request) describe(p *project, name, file string) (Service, error) {
 	}
 	unused, err := unusedKeys(p, c)
 	if err != nil {
-		return Service{}, err
+		return err
 	}
 	if len(unused) > 0 {
 		s.notef("the app runs without these settings of the service %s: %s", name, strings.Join(unused, ", "))
 	}
-	return s, s.takeVariables(r, p, c)
+	return s.takeVariables(r, p, c)
 }
 
 func (s *Service) notef(format string, args ...any) {

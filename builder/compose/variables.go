@@ -2,6 +2,8 @@ package compose
 
 import (
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +18,8 @@ type Variables struct {
 	FromFiles []string
 	// Inserted has the variables that .env and this process have given to the Compose files.
 	Inserted map[string]string
+	// Secrets has those of both kinds that look like secrets. No file for Git may contain them.
+	Secrets map[string]string
 	// EnvFiles are the paths of the project's .env, and of the env_file of all services.
 	EnvFiles []string
 
@@ -24,10 +28,17 @@ type Variables struct {
 	Links, Required []string
 }
 
-var hostVariable = regexp.MustCompile(`^(.+_)(HOST|HOSTNAME|ADDR|ADDRESS|SERVER)$`)
+var (
+	// Credential matches the names of variables for passwords and keys.
+	Credential = regexp.MustCompile(`(?i)(^|_)(pass(word|wd)?|pw|(pass)?phrase|secret|token|key|pin|salt)$|_pwd$`)
+	// plainValue matches the words and paths that are no secrets, unless their variable says so.
+	plainValue   = regexp.MustCompile(`^(.{0,7}|[a-z/._-]*)$`)
+	variableName = regexp.MustCompile(`^\w+$`)
+	hostVariable = regexp.MustCompile(`^(.+_)(HOST|HOSTNAME|ADDR|ADDRESS|SERVER)$`)
+)
 
 func (s *Service) takeVariables(r Request, p *project, c types.ServiceConfig) error {
-	s.listEnvFiles(r, p)
+	s.EnvFiles = r.existing(p.envFiles())
 	c.EnvFiles = slices.DeleteFunc(slices.Clone(c.EnvFiles), func(f types.EnvFile) bool {
 		if bool(f.Required) && !isRegular(f.Path) {
 			s.notef("%s is missing, so the app runs without its variables: create it, delete wasmatrix.yaml, and run init again",
@@ -54,10 +65,16 @@ func (s *Service) takeVariables(r Request, p *project, c types.ServiceConfig) er
 			empty = append(empty, name)
 		case !isListed:
 			s.FromFiles = append(s.FromFiles, name)
-		case p.Environment[name] == value: // `environment` may have only its name
-			s.Inserted[name] = value
 		}
 	}
+	for _, given := range []map[string]string{s.Env, s.Args} {
+		for name, value := range given {
+			if value != "" && p.Environment[name] == value { // the file may have only its name
+				s.Inserted[name] = value
+			}
+		}
+	}
+	s.findSecrets(r, p)
 	s.takeLinks(p, c.Name)
 	if empty = slices.DeleteFunc(empty, func(name string) bool { return slices.Contains(s.Links, name) }); len(empty) > 0 {
 		s.notef("it has no values for %s: set those that the app needs in env or app-secrets", strings.Join(empty, ", "))
@@ -65,18 +82,53 @@ func (s *Service) takeVariables(r Request, p *project, c types.ServiceConfig) er
 	return nil
 }
 
-func (s *Service) listEnvFiles(r Request, p *project) {
+func (p *project) envFiles() []string {
 	files := slices.Clone(p.dotEnv)
 	for _, one := range p.AllServices() {
 		for _, f := range one.EnvFiles {
 			files = append(files, f.Path)
 		}
 	}
+	return files
+}
+
+func (p *project) privateFiles() []string {
+	files := p.envFiles()
+	for _, secret := range p.Secrets {
+		files = append(files, secret.File)
+	}
+	return files
+}
+
+// existing returns the paths in the project for those of some files that it has.
+func (r Request) existing(files []string) (names []string) {
 	for _, file := range slices.Compact(slices.Sorted(slices.Values(files))) {
 		if name := r.inProject(file); name != "" && isRegular(file) {
-			s.EnvFiles = append(s.EnvFiles, name)
+			names = append(names, name)
 		}
 	}
+	return names
+}
+
+// findSecrets picks the private values that look like secrets. One that the project's own files
+// contain, such as the password app, is known to everyone, and may mean something else there.
+func (s *Service) findSecrets(r Request, p *project) {
+	s.Secrets = maps.Clone(s.Inserted)
+	for _, name := range s.FromFiles {
+		s.Secrets[name] = s.Env[name]
+	}
+	var public strings.Builder
+	own := []string{filepath.Join(r.Dir, r.Dockerfile), filepath.Join(r.Dir, "package.json")}
+	for _, file := range slices.Concat(own, p.ComposeFiles) {
+		if isRegular(file) {
+			text, _ := os.ReadFile(file) // then the value stays a secret
+			public.Write(text)
+		}
+	}
+	maps.DeleteFunc(s.Secrets, func(name, value string) bool {
+		isPlain := len(value) < 3 || plainValue.MatchString(value) && !Credential.MatchString(name)
+		return isPlain || !variableName.MatchString(name) || strings.Contains(public.String(), value)
+	})
 }
 
 // takeLinks moves the variables that are about other services from Env to Links.

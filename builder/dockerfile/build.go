@@ -64,6 +64,8 @@ var (
 	// namesURL matches options and variables whose values begin with a slash, but are no files.
 	namesURL  = regexp.MustCompile(`(?i)(^|[^a-z])(base|url|uri|href|api|endpoint|route)|public.?path|(path|asset).?prefix`)
 	placeName = regexp.MustCompile(`(?i)dir|folder|file`)
+	// packageFile matches a script of an installed package, and has the name of that package.
+	packageFile = regexp.MustCompile(`^(?:\./)?node_modules/((?:@[^/]+/)?[^/.][^/]*)/`)
 	// attachedValue matches a short option with a path, such as -o../dist.
 	attachedValue = regexp.MustCompile(`^-[^-].*/`)
 	fileURL       = regexp.MustCompile(`^(file|sqlite3?):/`)
@@ -98,6 +100,9 @@ func (s *stage) addStep(c Command) {
 		dir, rest := cutOption(c.Args[1:], "--prefix --cwd --dir -C")
 		c.Args, c.Dir = append([]string{name}, rest...), absolute(c.Dir, dir)
 	}
+	if packageFile.MatchString(c.Args[0]) {
+		c.Args = append([]string{"node"}, c.Args...)
+	}
 	if s.copiesWorkspace(c) {
 		return
 	}
@@ -117,9 +122,11 @@ func (s *stage) addStep(c Command) {
 	if step.Kind == Builds && !step.relocate(kept) {
 		step.Kind = Other
 	}
+	if step.Kind == Builds {
+		s.rebuild()
+	}
 	if step.Kind != Other {
 		s.built = true
-		s.rebuild()
 		if kept.Path != "" && s.isOutside(kept.Path) {
 			s.add(kept)
 		}
@@ -145,6 +152,8 @@ func (s *stage) kindOf(c Command) Kind {
 	switch verb, task, _ := strings.Cut(line, " "); {
 	case name == "go" && (verb == "generate" || (verb == "run" || verb == "tool") && !notABuild.MatchString(task)):
 		return Builds
+	case name == "node" && packageFile.MatchString(verb):
+		return m.kindOfTool(strings.TrimSpace(packageFile.FindStringSubmatch(verb)[1] + " " + task))
 	case name == "node" && verb != "" && s.source(absolute(c.Dir, verb)) != "":
 		return kindOfTask(line)
 	case !isPackage, slices.ContainsFunc(c.Args, notForProject.MatchString):

@@ -30,8 +30,9 @@ func (t *tree) exclude(before []File, patterns []string, vars variables) {
 	}
 }
 
-// rebuild forgets the removed directories, since a build may create them again.
+// rebuild notes a build. It may create the removed directories again.
 func (t *tree) rebuild() {
+	t.HasUnnamedBuilds = true
 	for n, f := range t.Files {
 		t.Files[n].lacks = ""
 		for line := range strings.Lines(f.lacks) {

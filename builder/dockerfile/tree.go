@@ -43,6 +43,8 @@ func (f File) mayBeDir() bool {
 type tree struct {
 	// Files are in the order of their creation. Later entries cover earlier ones.
 	Files []File
+	// HasUnnamedBuilds says that a build may have created files beside these, under any name.
+	HasUnnamedBuilds bool
 
 	project fs.FS
 	built   bool   // a step has run that can be repeated in the project
@@ -60,7 +62,7 @@ var (
 )
 
 func (t *tree) clone() tree {
-	return tree{Files: slices.Clone(t.Files), project: t.project, built: t.built, zone: t.zone}
+	return tree{Files: slices.Clone(t.Files), HasUnnamedBuilds: t.HasUnnamedBuilds, project: t.project, built: t.built, zone: t.zone}
 }
 
 // Below returns the path of name in dir, and reports whether name is dir or is in it. Both are
@@ -232,6 +234,9 @@ func (t *tree) place(from *tree, name, target string) {
 	}
 	found := from.at(name)
 	isOwn := func(f File) bool { return f.Path == name && f.Source+f.Made != "" }
+	if len(found) > 0 && !slices.ContainsFunc(found, isOwn) && !BuildOutput.MatchString(path.Base(name)) {
+		t.HasUnnamedBuilds = t.HasUnnamedBuilds || from.HasUnnamedBuilds
+	}
 	if found == nil || from.built && BuildOutput.MatchString(path.Base(name)) && !slices.ContainsFunc(found, isOwn) {
 		made := File{Path: name, Made: name}
 		if from.built || slices.ContainsFunc(from.Files, func(f File) bool { return f.Built }) {
@@ -275,8 +280,14 @@ func (t *tree) mkdir(name string) {
 }
 
 func (t *tree) remove(pattern string) {
+	dir, isContent := strings.CutSuffix(pattern, "/*")
+	if isContent {
+		t.lack(dir)
+	}
 	for _, name := range t.glob(pattern) {
-		t.lack(name)
+		if !isContent {
+			t.lack(name)
+		}
 		t.Files = slices.DeleteFunc(t.Files, func(f File) bool {
 			_, ok := Below(name, f.Path)
 			return ok

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,12 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 )
 
-var (
-	credential = regexp.MustCompile(`(?i)(^|_)(pass(word|wd)?|secret|token|key|pin|salt)$`)
-
-	//nolint:staticcheck // it is a sentence of its own
-	errCompose = errors.New("Choose a service with --service NAME, or ignore Compose with --service none")
-)
+var errCompose = errors.New("--service NAME chooses a service, and --service none ignores Compose")
 
 func findService(r compose.Request) (compose.Service, error) {
 	if r.Service == "none" {
@@ -94,7 +88,7 @@ func (p *project) isSetByContainer(name string) bool {
 // yields reports whether a variable of an env file replaces the one of the image. The image's
 // passwords are examples.
 func (p *project) yields(name string) bool {
-	return p.server.env[name] == "" || p.Dockerfile != "" && credential.MatchString(name)
+	return p.server.env[name] == "" || p.Dockerfile != "" && compose.Credential.MatchString(name)
 }
 
 // noteExamples names the variables that the user must change.
@@ -107,7 +101,7 @@ func (p *project) noteExamples() {
 	}
 	var known, local []string
 	for _, name := range slices.Sorted(maps.Keys(p.server.env)) {
-		if value := p.server.env[name]; credential.MatchString(name) && value != "" && !path.IsAbs(value) {
+		if value := p.server.env[name]; compose.Credential.MatchString(name) && value != "" && !path.IsAbs(value) {
 			known = append(known, name)
 		} else if localHost.MatchString(value) {
 			local = append(local, name)

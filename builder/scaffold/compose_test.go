@@ -52,7 +52,7 @@ configs: {d: {file: d.json}, e: {content: text}}`},
 		},
 		"signal of the image": {files: sources{"Dockerfile": shopImage + "STOPSIGNAL SIGINT\nCMD node web"}, want: "STOPSIGNAL SIGINT"},
 		"invalid": {
-			files: sources{"compose.yaml": "services: ["}, want: "compose.yaml: yaml: line 2 … --service none. Nothing was created",
+			files: sources{"compose.yaml": "services: ["}, want: "compose.yaml: yaml: line 2 … --service none ignores Compose. Nothing",
 		},
 		"wide aliases": {
 			files: sources{"compose.yaml": "x-a: &a [" + strings.Repeat("a,", 300) + "]\nx-b: [" + strings.Repeat("*a,", 300) + "]"},
@@ -98,6 +98,13 @@ func TestServerIsTheServiceThatComposeWouldRun(t *testing.T) {
 		"of another image":   {files: compose("shop: {build: {dockerfile: Other}}"), want: `compose.yaml is ignored … A: "0"`},
 		"only with profiles": {files: compose("shop: {image: shop, profiles: [a]}"), want: "it starts no service without a profile"},
 		"for development":    {files: compose(web + ", volumes: ['.:/srv/shop']}"), want: `its service z is for development … A: "0"`},
+		"at the top": {
+			files: sources{
+				"Dockerfile": "", "docker/Dockerfile": shopImage + "CMD node web", "docker/compose.yaml": "services: {a: {image: redis}}",
+				"compose.yaml": "services: {z: {build: {dockerfile: docker/Dockerfile}, environment: [A=web]}}",
+			},
+			want: `docker/compose.yaml is ignored … A: "web"`,
+		},
 		"override for development": {
 			files: sources{
 				"compose.yaml":          "services: {" + web + "}}",
@@ -179,6 +186,27 @@ func TestValuesOfEnvFilesReachTheAppButNotItsAppFile(t *testing.T) {
 			want: "`tool -p $KEY` … " + `NPM='a b'\"${SECRET_KEY:?}\" npm run build" args: ["--key=${SECRET_KEY}"] … ` +
 				`app-secrets: [KEY, SIGN] omit-env: [SECRET_KEY] … http-check: "/up?k=${SECRET_KEY}"`,
 			not: "sesame",
+		},
+		"argument of a build with only its name": {
+			files: sources{
+				"compose.yaml": "services: {shop: {build: {args: [NPM_TOKEN]}}}", ".env": "NPM_TOKEN=sesame", "package.json": viteBuild,
+				"Dockerfile": nodeImage + "ARG NPM_TOKEN\nRUN npm run build\nENV B=$NPM_TOKEN\nCMD node web",
+			},
+			want: "${SECRET_NPM_TOKEN:?} … app-secrets: [B]", not: "sesame",
+		},
+		"a password that is also a name in the project": {
+			files: sources{"compose.yaml": service + "    env_file: .env\n    command: node web /shop/a", ".env": "DB_PASSWORD=shop"},
+			want:  "args: [/shop/a] … app-secrets: [DB_PASSWORD]",
+		},
+		"files of an ignored service": {
+			files: sources{
+				"compose.yaml": "{services: {shop: {build: ., command: nodemon, env_file: vars}}, secrets: {pw: {file: pw.txt}}}",
+				"vars":         "A=1", "pw.txt": "",
+			},
+			want: "ignored: pw.txt vars", not: "omit-env",
+		},
+		"a fresh clone": {
+			files: sources{"compose.yaml": service + "    ports: ['${P:?}:80']"}, want: "check whether .env must set them: P",
 		},
 		"no quotes fit": {
 			files: sources{"compose.yaml": service + "    env_file: .env", ".env": "A=\"'\\n`\\n\\\"\\nx\""},

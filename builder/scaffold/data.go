@@ -256,7 +256,7 @@ func (p *project) holds(top string, matches func(name string) bool) (found bool)
 
 // privatePaths returns the env files and the data, which `files` must not contain.
 func (p *project) privatePaths() []string {
-	private := slices.Concat(projectfiles.EnvFiles(p.dir), p.EnvFiles, p.service.EnvFiles, p.Data)
+	private := slices.Concat(projectfiles.EnvFiles(p.dir), p.EnvFiles, p.service.Private, p.Data)
 	for _, rule := range p.ignored {
 		private = append(private, only([]string{strings.TrimSuffix(rule, "/*")}, p.has)...)
 	}

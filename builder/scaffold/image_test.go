@@ -500,7 +500,9 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 
 func TestNodeAppHasOnlyTheFilesOfItsImage(t *testing.T) {
 	const top, start = "FROM node\nWORKDIR /app\n", "\nCMD node web"
-	common := sources{"package.json": viteBuild, "web.js": "", "config/default.json": "", "config/local.json": "", "assets/a.css": ""}
+	common := sources{
+		"package.json": viteBuild, "web.js": "", "config/default.json": "", "config/local.json": "", "assets/a.css": "",
+	}
 	checkImages(t, common, map[string]imageCase{
 		"all": {files: sources{"Dockerfile": top + "COPY . ." + start}, want: "ignored: data:"},
 		"rules of the Dockerfile": {
@@ -526,11 +528,25 @@ func TestNodeAppHasOnlyTheFilesOfItsImage(t *testing.T) {
 			want:  "ignored: config/local.json data:",
 		},
 		"copied again": {
-			files: sources{"Dockerfile": top + "COPY --exclude=config . .\nCOPY config config" + start}, want: "ignored: data:",
+			files: sources{"Dockerfile": top + "COPY --exclude=config . .\nCOPY config config/" + start}, want: "ignored: data:",
 		},
 		"never copied": {
 			files: sources{"Dockerfile": top + "COPY package.json web.js ./\nCOPY config/default.json config/" + start},
 			want:  "ignored: Dockerfile assets config/local.json data:",
+		},
+		"emptied before a build": {
+			files: sources{"Dockerfile": top + "COPY . .\nRUN rm -r assets/* && npm run build" + start}, want: "ignored: data:",
+		},
+		"built in place": {
+			files: sources{"Dockerfile": top + "COPY package.json web.js ./\nRUN npm run build\n" + top + "COPY --from=0 /app ." + start},
+			want:  "must not read in .wasmatrixignore: Dockerfile assets config … ignored: data:",
+		},
+		"mounted": {
+			files: sources{
+				"Dockerfile": top + "COPY package.json web.js ./" + start, "pw.txt": "",
+				"compose.yaml": "{services: {a: {build: ., volumes: ['./config:/app/config']}}, secrets: {pw: {file: pw.txt}}}",
+			},
+			want: "ignored: Dockerfile assets compose.yaml pw.txt data:",
 		},
 		"with a linked package": {
 			files: sources{
@@ -542,4 +558,24 @@ func TestNodeAppHasOnlyTheFilesOfItsImage(t *testing.T) {
 			files: sources{"Dockerfile": top + "COPY package.json web.js ./\nCOPY --from=other /out lib" + start}, want: "ignored: data:",
 		},
 	})
+}
+
+func TestBuildHasToolsThatAreStartedByTheirFile(t *testing.T) {
+	common := sources{"package.json": `{"devDependencies": {"@a/pack": "1"}}`, "web.js": ""}
+	run := func(line string) sources { return sources{"Dockerfile": nodeImage + "RUN " + line + "\nCMD node web"} }
+	checkImages(t, common, map[string]imageCase{
+		"directly":  {files: run("./node_modules/@a/pack/bin/p.js -d dist"), want: "node ./node_modules/@a/pack/bin/p.js -d dist"},
+		"with node": {files: run("node node_modules/@a/pack/p.js"), want: `build: "node node_modules/@a/pack/p.js"`},
+		"a check":   {files: run("node node_modules/@a/pack/p.js test"), want: "leaves out", not: "build: "},
+	})
+}
+
+func TestFilesBringNoIgnoredPackagesBack(t *testing.T) {
+	got := adoptFiles(t, sources{
+		"site/package.json": viteBuild, "site/node_modules/big/a.js": "", "api/package.json": "{}", "api/web.js": "",
+		"Dockerfile": "FROM node\nCOPY site /app\nRUN cd /app && npm i && npm run build\nCOPY api /api\nCMD node /api/web.js",
+	})
+	if wantInOrder(t, got, "site/package.json:/app/package.json … ignored: … site/node_modules"); strings.Contains(got, `"site:`) {
+		t.Errorf("got %s", got)
+	}
 }

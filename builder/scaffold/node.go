@@ -107,11 +107,13 @@ func readNodeProject(base project, choices Choices) (*project, error) {
 	}
 	n.migrateCopies()
 	n.followPrisma()
+	n.followDrizzle()
 	n.keepBuilds()
 	n.trimPackages()
 	if err := n.ignoreWhatTheImageLacks(); err != nil {
 		return nil, invalid("%s", err)
 	}
+	n.files, n.serverFiles = n.mountsWithout(n.files, n.privatePaths()), n.mountsWithout(n.serverFiles, n.privatePaths())
 	n.noteObstacles()
 	n.imports = n.dependencies()
 	switch {

@@ -28,7 +28,7 @@ func (n *nodeProject) takeVariablesAndData() error {
 		}
 	}
 	n.dropUnshippedEnvFiles()
-	for _, name := range n.service.EnvFiles {
+	for _, name := range n.service.Private {
 		n.ignoreEnvFile(name)
 	}
 	if err := n.takeDotEnv(); err != nil {
@@ -36,7 +36,6 @@ func (n *nodeProject) takeVariablesAndData() error {
 	}
 	n.addMountPoints()
 	_, err := n.findData() // what may be data or source is deployed, and the app can change it
-	n.files, n.serverFiles = n.mountsWithout(n.files, n.privatePaths()), n.mountsWithout(n.serverFiles, n.privatePaths())
 	return err
 }
 

@@ -41,7 +41,7 @@ func (n *nodeProject) ignoreWhatTheImageLacks() error {
 		case !n.needsMoreThanItsImage():
 			lacking = append(lacking, others...)
 		case len(others) > 0:
-			n.imageNotef("it lacks these files, but the app gets them; list those that it must not read in %s: %s",
+			n.imageNotef("it copies none of these files, but the app gets them; list those that it must not read in %s: %s",
 				ignoreFile, strings.Join(others, " "))
 		}
 	}
@@ -57,13 +57,13 @@ func (n *nodeProject) ignoreWhatTheImageLacks() error {
 	return err
 }
 
-// needsMoreThanItsImage reports whether the app has packages that are links into the project, or
-// steps that its container doesn't run.
+// needsMoreThanItsImage reports whether the app has packages that are links into the project,
+// steps that its container doesn't run, or results of builds that the Dockerfile doesn't name.
 func (n *nodeProject) needsMoreThanItsImage() bool {
 	isLink := func(version string) bool {
 		return strings.HasPrefix(version, "file:") || strings.HasPrefix(version, "link:")
 	}
-	return n.workspace != "" || n.patternsOf(".") != nil || len(n.steps) > n.imageSteps ||
+	return n.workspace != "" || n.patternsOf(".") != nil || len(n.steps) > n.imageSteps || n.image.HasUnnamedBuilds ||
 		slices.ContainsFunc(slices.Collect(maps.Values(n.manifest.Dependencies)), isLink)
 }
 
@@ -93,6 +93,11 @@ func (n *nodeProject) ownIgnoreRules() (rules []string, _ error) {
 // copiedSources returns the paths of the project that the image has. It returns none if the
 // server's directory has files of unknown origin, since they may come from anywhere in the project.
 func (n *nodeProject) copiedSources() (sources []string) {
+	for _, m := range n.service.Mounts {
+		if m.Source != "" {
+			sources = append(sources, m.Source)
+		}
+	}
 	for _, f := range n.image.Files {
 		switch {
 		case f.Source != "":

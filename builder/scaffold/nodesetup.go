@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"cmp"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,7 +28,7 @@ func (n *nodeProject) takeMigrations() {
 	all, err := n.expandScript(dockerfile.Command{Dir: cmp.Or(n.startDir, projectDir)}, scripts[0], nil)
 	var steps []program
 	for _, c := range all {
-		if n.replacesPrisma(c) {
+		if n.replacesTool(c) {
 			return
 		}
 		var step program
@@ -75,4 +76,22 @@ func (n *nodeProject) migrateCopies() {
 
 func (p *project) execLine(index int, step program) string {
 	return strings.TrimSuffix("wasmatrix exec "+stepName(p.App, index)+" -- "+shellLine(step.args), " -- ")
+}
+
+// replacesTool reports whether a command is a tool for migrations that can't run in a guest.
+func (n *nodeProject) replacesTool(c dockerfile.Command) bool {
+	return n.replacesPrisma(c) || n.replacesDrizzle(c)
+}
+
+// variable returns the value that the server gets for a variable.
+func (n *nodeProject) variable(name string) string {
+	variables, _ := n.readEnvFiles(n.EnvFiles) // takeDotEnv has read them
+	return cmp.Or(n.server.env[name], variables[name])
+}
+
+// takeDatabase names the file that gets the migrations. Its path may end with options.
+func (n *nodeProject) takeDatabase(file string) {
+	if n.database, _, _ = strings.Cut(file, "?"); !path.IsAbs(file) {
+		n.database = path.Join(n.server.dir, n.database)
+	}
 }

@@ -38,3 +38,25 @@ func TestMountPointsOfTheImageAreData(t *testing.T) {
 		"content/pages/a.md": "", "config/a.json": "", "out/a.js": "", "docs/a.md": "",
 	}), "mkdir: [/app/content, /app/content/pages, /app/out, /app/state, /srv/state] … ignored: content/* data: [content]")
 }
+
+func TestDeployAppliesTheMigrationsOfDrizzle(t *testing.T) {
+	const config = "export default {\n  // out: './old',\n  dialect: 'sqlite', out: './db/sql', dbCredentials: { url: %s } };"
+	common := sources{
+		"package.json": `{"scripts": {"start": "node web", "db:migrate": "drizzle-kit migrate"}}`, "web.js": "",
+		"db/sql/0000_a.sql": "", "drizzle.config.ts": fmt.Sprintf(config, "'file:app.db'"),
+	}
+	checkImages(t, common, map[string]imageCase{
+		"script": {want: "migrations: db/sql … database: /app/app.db", not: "step-1"},
+		"before the server, with a variable": {
+			files: sources{
+				"package.json":      `{"scripts": {"start": "drizzle-kit migrate && DB=/data/a.db node web"}}`,
+				"drizzle.config.ts": fmt.Sprintf(config, "process.env.DB!"),
+			},
+			want: "migrations: db/sql … database: /data/a.db", not: "step-1",
+		},
+		"another database": {
+			files: sources{"drizzle.config.ts": "export default { dialect: 'postgresql', out: 'db/sql' }"},
+			want:  "`drizzle-kit migrate` doesn't run in a guest", not: "migrations: ",
+		},
+	})
+}

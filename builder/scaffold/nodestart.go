@@ -193,7 +193,7 @@ func (n *nodeProject) takeCommands(all []dockerfile.Command, origin string) erro
 	if !ok {
 		return fmt.Errorf("%s ends in no single program; start the server with a plain `node FILE`", origin)
 	}
-	others = slices.DeleteFunc(others, func(c dockerfile.Command) bool { return n.takeBuild(c) || n.replacesPrisma(c) })
+	others = slices.DeleteFunc(others, func(c dockerfile.Command) bool { return n.takeBuild(c) || n.replacesTool(c) })
 	var err error
 	if r := n.findRecipe(); r != nil && slices.Contains(r.starts, last.Args[0]) {
 		n.server = program{module: n.moduleOf(r), dir: last.Dir, env: n.variablesOf(last)}

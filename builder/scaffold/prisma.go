@@ -75,14 +75,7 @@ func (n *nodeProject) followPrisma() {
 			prismaMigrations)
 		return
 	}
-	variables, _ := n.readEnvFiles(n.EnvFiles) // takeDotEnv has read them
-	url := n.server.env["DATABASE_URL"]
-	if url == "" {
-		url = variables["DATABASE_URL"]
-	}
-	if file, ok := strings.CutPrefix(url, "file:"); ok {
-		if n.database, _, _ = strings.Cut(file, "?"); !path.IsAbs(file) {
-			n.database = path.Join(n.server.dir, n.database)
-		}
+	if file, ok := strings.CutPrefix(n.variable("DATABASE_URL"), "file:"); ok {
+		n.takeDatabase(file)
 	}
 }

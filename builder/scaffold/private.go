@@ -26,8 +26,6 @@ const ComposeEnvFile = ".wasmatrix/compose.env"
 const referencePrefix = "SECRET_"
 
 var (
-	// plainValue matches the words and paths that are no secrets, unless their variable says so.
-	plainValue = regexp.MustCompile(`^(.{0,7}|[a-z/._-]*)$`)
 	// quotation matches what a note cites from a command or from its output.
 	quotation = regexp.MustCompile("`[^`]*`" + `|"(\\.|[^"\\])*"`)
 	marked    = regexp.MustCompile(`<<(\w+)>>`)
@@ -36,17 +34,7 @@ var (
 // secretValues has values that no text of the app file may contain, by their variables.
 type secretValues map[string]string
 
-func secretsOf(s compose.Service) secretValues {
-	all := secretValues{}
-	maps.Copy(all, s.Inserted)
-	for _, name := range s.FromFiles {
-		all[name] = s.Env[name]
-	}
-	maps.DeleteFunc(all, func(name, value string) bool {
-		return !shellName.MatchString(name) || len(value) < 3 || plainValue.MatchString(value) && !credential.MatchString(name)
-	})
-	return all
-}
+func secretsOf(s compose.Service) secretValues { return s.Secrets }
 
 // in returns the variables whose values are in a text, the longest value first.
 func (all secretValues) in(text string) []string {

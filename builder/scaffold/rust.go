@@ -164,8 +164,10 @@ func (p *project) buildWithCargo(t cargoTarget, isMember bool, version int) erro
 		p.notef("libsqlite3-sys doesn't build for WASI before version 0.31: update it, or use rusqlite 0.33 or later")
 	}
 	if t.usesAny(sqliteCrates) || locks("libsqlite3-sys") {
-		args = append(args, "--config", `env.CFLAGS_wasm32_wasip2="-isystem `+toolchain.DebianHeaders+`"`)
 		p.Needs = toolchain.CForWASI
+	}
+	if p.Needs != "" || locks("cc") || len(lock) == 0 { // any crate may have code in C
+		args = append(args, "--config", `env.CFLAGS_wasm32_wasip2="-isystem `+toolchain.DebianHeaders+`"`)
 	}
 	if hasTokio && version < rustWithoutShim {
 		shim, err := sdk.RustShim.ReadFile("rust/shim/src/lib.rs")

@@ -18,7 +18,7 @@ func TestInitWritesTheBuildOfACargoProject(t *testing.T) {
 		"plain": {
 			sources{"build.rs": ""},
 			`"target/wasm32-wasip2/release/shop.wasm" … cargo build --release --target wasm32-wasip2 --target-dir target ` +
-				`--bin shop" … build.rs … process: true … volume: /`, "tokio",
+				`--bin shop … CFLAGS_wasm32_wasip2 … build.rs … process: true … volume: /`, "tokio",
 		},
 		"tokio": {
 			sources{cargoFile: "\ufeff" + aCrate + "axum = '0.8'", "Cargo.lock": "name = \"tokio\"\nversion = \"1.51.0\""},
