@@ -241,6 +241,18 @@ func TestProcessWithTwoPublicServersNeedsPORT(t *testing.T) {
 	}
 }
 
+func TestProcessGetsItsStopSignal(t *testing.T) {
+	t.Parallel()
+	p := nodeForProcesses(t).start(t, func(s *pb.InstanceSpec) { s.StopSignal = "SIGUSR2" })
+	p.answers("!process.on('SIGUSR2', (name) => { console.log(name); process.exit() })", "false")
+	i := p.find(p.id)
+	i.stop(errStopped)
+	<-i.done
+	if got := strings.Join(p.lines(), " "); !strings.Contains(got, "SIGUSR2") || strings.Contains(got, "SIGTERM") {
+		t.Errorf("the log has %q", got)
+	}
+}
+
 func TestProcessBehindItsGate(t *testing.T) {
 	t.Parallel()
 	node := nodeForProcesses(t)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
@@ -66,7 +67,8 @@ func (p *process) terminate() {
 			p.served.markSignaled()
 		}
 	}
-	p.guest.Post(live.Terminate, 0)
+	signal, number := fact.StopSignalOf(p.rec.Load().GetSpec())
+	p.guest.Post(live.Terminate, number)
 	late := time.After(exitWithin)
 	if p.served != nil {
 		p.awaitRest(finished, answerWithin, p.served.areOwed)
@@ -75,7 +77,7 @@ func (p *process) terminate() {
 	select {
 	case <-p.ended:
 	case <-late:
-		p.out.remark("the process was killed, because it has not exited within %s after SIGTERM", exitWithin)
+		p.out.remark("the process was killed, because it has not exited within %s after %s", exitWithin, signal)
 		p.kill(errClosed)
 	}
 }

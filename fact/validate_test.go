@@ -72,6 +72,8 @@ func TestSettingsThatContradictEachOtherOrExceedALimitAreRefused(t *testing.T) {
 		{restarting + "exec: true", "exec runs a program once"},
 		{restarting + "release_step: true", "runs once to its end"},
 
+		{"stop_signal: 'SIGINT'", "only a Go or Node.js process gets signals"},
+		{"process: true stop_signal: 'SIGKILL'", "want a name such as SIGINT"},
 		{"early_commits: true", "only a process has --early-commits"},
 		{"writable_files: true", "only a process has --writable-files"},
 		{`process: true queue: "jobs"`, "from its start"},

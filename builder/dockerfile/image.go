@@ -36,6 +36,8 @@ type Image struct {
 	Ports   []int // for TCP
 	// CheckPort and CheckPath describe the request of the health check, if there is one.
 	CheckPort, CheckPath string
+	// StopSignal is "" unless the Dockerfile or the service names one.
+	StopSignal string
 	// Steps are the commands that build it, also those of the stages that it copies from.
 	Steps []Step
 	// Service is empty without a Compose file.
@@ -53,7 +55,7 @@ type stage struct {
 	name                   string
 	base                   *stage // nil if it extends an image
 	args, env              variables
-	workdir                string
+	workdir, stopSignal    string
 	entrypoint, cmd, check []string
 	ownCmd                 bool // cmd isn't inherited
 	unprivileged           bool
@@ -231,9 +233,7 @@ func (r *reader) follow(i instruction, home string) error {
 		user, _, _ := strings.Cut(words[0], ":")
 		r.unprivileged = user != "root" && user != "0"
 	case "STOPSIGNAL":
-		if signal := strings.TrimPrefix(strings.ToUpper(words[0]), "SIG"); signal != "TERM" && signal != "15" {
-			r.notef("STOPSIGNAL %s is ignored: the app gets SIGTERM, so it must save its state after that signal, too", words[0])
-		}
+		r.stopSignal = words[0]
 	case "LABEL", "MAINTAINER", "SHELL":
 	default:
 		r.notef("line %d: %.40q is ignored", i.line, i.keyword)
@@ -387,7 +387,7 @@ func (r *reader) image(name string) *Image {
 			needed[other] = true
 		}
 	}
-	image.Context = r.context.Files[0].Source
+	image.Context, image.StopSignal = r.context.Files[0].Source, cmp.Or(r.service.StopSignal, s.stopSignal)
 	image.applyService(s)
 	image.Ports = s.ports
 	for _, dir := range image.Volumes {

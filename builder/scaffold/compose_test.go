@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,10 +48,15 @@ configs: {d: {file: d.json}, e: {content: text}}`},
 			want: "volume put shop.web ./state /var/lib/shop … ignored: state/*", not: " files: ",
 		},
 		"settings that nothing uses": {
-			files: sources{"compose.yaml": service + "    stop_signal: SIGINT\n    restart: always\n    x-own: 1\n    mem_limit: 1g"},
-			want:  "without these settings of the service shop: mem_limit, stop_signal #",
+			files: sources{"compose.yaml": service + "    stop_grace_period: 1m\n    restart: always\n    x-own: 1\n    mem_limit: 1g"},
+			want:  "without these settings of the service shop: mem_limit, stop_grace_period #",
 		},
-		"signal of the image": {files: sources{"Dockerfile": shopImage + "STOPSIGNAL SIGINT\nCMD node web"}, want: "STOPSIGNAL SIGINT"},
+		"signal of the image": {files: sources{"Dockerfile": shopImage + "STOPSIGNAL 2\nCMD node web"}, want: "stop-signal: SIGINT"},
+		"signal of the service": {
+			files: sources{"Dockerfile": shopImage + "STOPSIGNAL 2\nCMD node web", "compose.yaml": service + "    stop_signal: quit"},
+			want:  "stop-signal: SIGQUIT",
+		},
+		"another signal": {files: sources{"compose.yaml": service + "    stop_signal: SIGKILL"}, want: "the app gets SIGTERM"},
 		"invalid": {
 			files: sources{"compose.yaml": "services: ["}, want: "compose.yaml: yaml: line 2 … --service none ignores Compose. Nothing",
 		},
@@ -147,6 +153,12 @@ func TestUserCanChooseTheService(t *testing.T) {
 	if _, err := Adopt(writeProject(t, composeCommon), Choices{Service: "a"}); err == nil {
 		t.Error("a project without Compose has a service")
 	}
+}
+
+func TestChosenDockerfileMustBeValid(t *testing.T) {
+	dir := writeProject(t, composeCommon, sources{"Other": "RUN x"})
+	_, err := Adopt(dir, Choices{Dockerfile: "Other"})
+	wantInOrder(t, fmt.Sprint(err), "--dockerfile: Other: line 1")
 }
 
 func TestValuesOfEnvFilesReachTheAppButNotItsAppFile(t *testing.T) {

@@ -160,6 +160,7 @@ func (p *project) takeImage(image *dockerfile.Image, l layout) {
 		l.apply(one)
 	}
 	p.takePort(image)
+	p.takeStopSignal(image)
 	p.takeVolume(image, l)
 	p.takeFiles(image, l)
 	p.takeService(image.Service, l)
@@ -202,6 +203,14 @@ func (p *project) takePort(image *dockerfile.Image) {
 	}
 	if image.CheckPath != "/" && (port == "" || image.CheckPort == port) { // each deploy tries the route itself
 		p.check = image.CheckPath
+	}
+}
+
+func (p *project) takeStopSignal(image *dockerfile.Image) {
+	var err error
+	p.stopSignal, err = fact.ParseStopSignal(cmp.Or(image.StopSignal, "SIGTERM"))
+	if err != nil {
+		p.imageNotef("%s; the app gets SIGTERM", err)
 	}
 }
 

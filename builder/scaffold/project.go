@@ -64,7 +64,7 @@ type project struct {
 	serverFiles []string // in addition to files
 	omitsDev    bool     // deployed goes without the packages for development
 
-	migrations, database string // as in the app file
+	migrations, database, stopSignal string // as in the app file
 
 	service compose.Service
 	omitted []string          // the variables of env files that only Compose reads
@@ -316,6 +316,9 @@ func (p *project) settings(of program, role string) string {
 	}
 	if isServer {
 		text += "    writable-files: true # the program can change its deployed files, and the volume keeps the changes\n"
+	}
+	if isServer && p.stopSignal != "" {
+		text += "    stop-signal: " + p.stopSignal + "\n"
 	}
 	if isServer && p.database != "" {
 		text += "    database: " + scalar(p.database) + " # the file that gets the migrations\n"

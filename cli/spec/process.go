@@ -45,6 +45,10 @@ func processFlags() []cli.Flag {
 			Name: "database", DefaultText: "the first one that it opens", EnvVars: flags.Env("database"),
 			Usage: "the `PATH` of a process's SQLite file that is the app's own database",
 		},
+		&cli.StringFlag{
+			Name: "stop-signal", Value: "SIGTERM", EnvVars: flags.Env("stop-signal"),
+			Usage: "the `SIGNAL` that asks a Go or Node.js process to exit",
+		},
 		&cli.BoolFlag{
 			Name: "early-commits", EnvVars: flags.Env("early-commits"),
 			Usage: "let a process continue while its SQLite commits are stored; its output waits for them",
@@ -124,6 +128,11 @@ func readProcess(c *cli.Context, spec *pb.InstanceSpec) (err error) {
 	if file := strings.TrimSpace(c.String("database")); file != "" {
 		spec.DatabaseFile = path.Clean(file)
 	}
+	signal, err := fact.ParseStopSignal(c.String("stop-signal"))
+	if err != nil {
+		return usage.Errorf(c, "--stop-signal: %s", err)
+	}
+	spec.StopSignal = signal
 	spec.EarlyCommits, spec.WritableFiles = c.Bool("early-commits"), c.Bool("writable-files")
 	if c.IsSet("volume-size") {
 		spec.VolumeBytes, err = flags.Size(c, "volume-size")

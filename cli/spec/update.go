@@ -46,6 +46,7 @@ var FieldsOf = map[string]string{
 
 	"early-commits":   "early_commits",
 	"writable-files":  "writable_files",
+	"stop-signal":     "stop_signal",
 	"start-timeout":   "start_timeout",
 	"http-max-body":   "http_max_body_bytes",
 	"static":          "static",

@@ -697,7 +697,9 @@ type InstanceSpec struct {
 	// How many copies its release has, if there are several. Its node must have room for all.
 	Copies uint32 `protobuf:"varint,73,opt,name=copies,proto3" json:"copies,omitempty"`
 	// The module asks its node for the locks of files.
-	LocksFiles    bool `protobuf:"varint,74,opt,name=locks_files,json=locksFiles,proto3" json:"locks_files,omitempty"`
+	LocksFiles bool `protobuf:"varint,74,opt,name=locks_files,json=locksFiles,proto3" json:"locks_files,omitempty"`
+	// The signal that asks a process to exit, such as SIGINT. It is empty for SIGTERM.
+	StopSignal    string `protobuf:"bytes,75,opt,name=stop_signal,json=stopSignal,proto3" json:"stop_signal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1185,6 +1187,13 @@ func (x *InstanceSpec) GetLocksFiles() bool {
 		return x.LocksFiles
 	}
 	return false
+}
+
+func (x *InstanceSpec) GetStopSignal() string {
+	if x != nil {
+		return x.StopSignal
+	}
+	return ""
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3754,7 +3763,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xcc\x15\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xed\x15\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3832,7 +3841,9 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x04copy\x18H \x01(\rR\x04copy\x12\x16\n" +
 	"\x06copies\x18I \x01(\rR\x06copies\x12\x1f\n" +
 	"\vlocks_files\x18J \x01(\bR\n" +
-	"locksFiles\x1a6\n" +
+	"locksFiles\x12\x1f\n" +
+	"\vstop_signal\x18K \x01(\tR\n" +
+	"stopSignal\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

@@ -229,7 +229,7 @@ function awaitTopLevel(program?: Promise<unknown>): void {
 const reactions: Record<number, ((number: number) => void) | undefined> = {
   1: connected,
   2: ready,
-  5: () => signal('SIGTERM'),
+  5: (number) => signal(Object.keys(signals).find((name) => signals[name] === number) ?? 'SIGTERM'),
   7: () => changed(signal),
 };
 

@@ -1,10 +1,12 @@
 package wasmprocess
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -17,10 +19,18 @@ type Config struct {
 	// Running points to the runtime's pointer to the running goroutine, and Due to a byte. The node
 	// uses them to preempt goroutines. Both may be nil.
 	Running, Due unsafe.Pointer
-	// Connected gets each connection after [Listen], and Terminate is called for SIGTERM. They run in
-	// goroutines of their own.
+	// Connected gets each connection after [Listen], and Terminate is called for [StopSignal]. They
+	// run in goroutines of their own.
 	Connected func(net.Conn)
 	Terminate func()
+}
+
+var stopSignal atomic.Uint32
+
+// StopSignal returns the number of the signal with which the node has asked the process to exit.
+func StopSignal() int {
+	const sigterm = 15 // nodes up to 0.7 send no number
+	return int(cmp.Or(stopSignal.Load(), sigterm))
 }
 
 // The events of docs/reference/guest-abi.md.
@@ -89,6 +99,7 @@ func (cfg *Config) dispatch(events []byte) {
 			close(arrival)
 			arrival = make(chan struct{})
 		case terminate:
+			stopSignal.Store(number)
 			go cfg.Terminate()
 		case probe:
 			dropStoppedTimers()

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"github.com/wasmatrix/wasmatrix/sdk/go/wasmprocess"
 )
 
 // handler is a channel that wants a signal. A nil channel ignores it.
@@ -56,7 +58,7 @@ func Deliver(signal syscall.Signal) (handled bool) {
 }
 
 func terminate() {
-	if !Deliver(syscall.SIGTERM) {
-		syscall.Exit(128 + int(syscall.SIGTERM)) // as shells report it
+	if signal := wasmprocess.StopSignal(); !Deliver(syscall.Signal(signal)) {
+		syscall.Exit(128 + signal) // as shells report it
 	}
 }
