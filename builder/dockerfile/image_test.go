@@ -174,11 +174,10 @@ func FuzzRead(f *testing.F) {
 	for script := range scripts {
 		f.Add(withScript, script)
 	}
-	f.Add("FROM a AS b\nCOPY . /s\nRUN cd /s && npm run build -- /s/a\nFROM a\nCOPY --from=b /s/dist /w\n",
-		"services: {a: {command: a b, environment: [A=1], volumes: ['./web:/w:ro', {target: /d}], healthcheck: {test: x}}}")
+	f.Add("FROM a AS b\nCOPY . /s\nRUN cd /s && npm run build -- /s/a\nFROM a\nCOPY --from=b /s/dist /w\n", "")
 	f.Fuzz(func(t *testing.T, text, script string) {
 		files := project(text, script)
-		files["compose.yaml"], files["package.json"] = &fstest.MapFile{Data: []byte(script)}, &fstest.MapFile{}
+		files["package.json"] = &fstest.MapFile{}
 		image, err := Read(files, "Dockerfile", compose.Service{})
 		if err != nil {
 			return

@@ -49,7 +49,7 @@ func (p *project) takeSteps(image *dockerfile.Image) {
 		if lacksGenerators && strings.HasPrefix(line, "go generate") { // most projects have its results in Git
 			step.Kind = dockerfile.Other
 		}
-		secrets := secretsOf(image.Service)
+		secrets := secretValues(image.Service.Secrets)
 		if step.Kind == dockerfile.Builds && len(secrets.in(line)) > 0 {
 			step.Kind = dockerfile.Other
 		}

@@ -48,9 +48,10 @@ func (p *project) takeMount(m compose.Mount, l layout) {
 		p.notef("the app starts without the data of %s: after the deploy, run `wasmatrix volume put %s`",
 			m.Outside, shellLine([]string{p.App + ".web", m.Outside, target}))
 	case m.Outside != "":
+		saved := "../" + p.App + "-" + m.Outside // the project's own files are deployed
 		p.notef("the app starts without the data of the volume %s: after the deploy, stop the container, and run "+
-			"`docker compose cp %s ./%[1]s` and `wasmatrix volume put %[3]s`",
-			m.Outside, shellLine([]string{p.service.Name + ":" + m.Target}), shellLine([]string{p.App + ".web", "./" + m.Outside, target}))
+			"`docker compose cp %s` and `wasmatrix volume put %s`",
+			m.Outside, shellLine([]string{p.service.Name + ":" + m.Target, saved}), shellLine([]string{p.App + ".web", saved, target}))
 	case m.ReadOnly, m.Source == "", !p.isDir(m.Source):
 	case p.isUntracked(m.Source):
 		p.dataTargets[m.Source], p.mounted = target, append(p.mounted, m.Source)

@@ -29,8 +29,9 @@ func TestComposeFileCompletesTheImage(t *testing.T) {
     healthcheck: {test: [CMD, wget, "http://127.0.0.1:3000/up"]}
 volumes: {x: {}}
 configs: {d: {file: d.json}, e: {content: text}}`},
-			want: "the config e is no file … has no values for C, D … docker compose cp shop:/srv/shop/up ./x … " +
-				"volume put shop.web ./x /app/up … volume put shop.web /srv/music /music … db (postgres:17) … knows the value of TOKEN … " +
+			want: "the config e is no file … has no values for C, D … docker compose cp shop:/srv/shop/up ../shop-x … " +
+				"volume put shop.web ../shop-x /app/up … volume put shop.web /srv/music /music … db (postgres:17) … " +
+				"knows the value of TOKEN … " +
 				`args: [--title, "a b"] env: A: "1.1" B: "2" C: "" PORT: "3000" … "c.yml:/etc/c.yml" - "d.json:/d" ` +
 				"mkdir: [/app/up, /data, /music] … http-check: /up",
 		},

@@ -5,12 +5,12 @@
 // app's name replaces {{app}}, and the suffix .embed is removed. A file go.mod needs that suffix,
 // or its directory could not be embedded.
 //
-// For an existing project, [Adopt] writes the app file. Package dockerfile works out the project's
-// image, and one translation turns its steps (builds.go), its files and variables (image.go) and
-// its Compose service (compose.go) into settings. The code for Go and for Node.js only finds the
-// programs in the image's commands. A project without a Dockerfile gets an assumed image, in which
-// its Makefile or its start script runs. All get the variables of .env, and commands that copy
-// their data.
+// For an existing project, [Adopt] writes the app file. Packages dockerfile and compose work out
+// the project's image. One translation turns its steps (builds.go), its files and variables
+// (image.go) and its Compose service (compose.go, private.go) into settings. The code for Go and
+// for Node.js only finds the programs in the image's commands. A project without a Dockerfile gets
+// an assumed image, in which its Makefile or its start script runs. All get their secrets from env
+// files, and commands that copy their data.
 //
 // The package builds nothing. The tests in e2e create, test, run and deploy each template.
 package scaffold

@@ -162,12 +162,12 @@ func (n *nodeProject) takeBuild(c dockerfile.Command) bool {
 	case script == "build", line == n.manifestOf(pkg).Scripts["build"]:
 		n.addBuild(pkg, n.packageManager()+" run build")
 		return true
-	case script == "" && !dockerfile.BuildTool.MatchString(line), len(secretsOf(n.image.Service).in(line)) > 0:
+	case script == "" && !dockerfile.BuildTool.MatchString(line), len(secretValues(n.image.Service.Secrets).in(line)) > 0:
 		return false
 	}
 	env := n.variablesOf(c)
 	maps.DeleteFunc(env, func(name, value string) bool { return value == n.image.Server.Env[name] || path.IsAbs(value) })
-	n.addBuild(pkg, assignments(env, secretsOf(n.image.Service))+toolLine(c.Args))
+	n.addBuild(pkg, assignments(env, secretValues(n.image.Service.Secrets))+toolLine(c.Args))
 	return true
 }
 

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
-	"github.com/wasmatrix/wasmatrix/builder/compose"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
@@ -33,8 +32,6 @@ var (
 
 // secretValues has values that no text of the app file may contain, by their variables.
 type secretValues map[string]string
-
-func secretsOf(s compose.Service) secretValues { return s.Secrets }
 
 // in returns the variables whose values are in a text, the longest value first.
 func (all secretValues) in(text string) []string {
@@ -64,14 +61,14 @@ func (all secretValues) shellWord(word string) string {
 // markSecrets prepares some texts for withReferences, so that they can be quoted in between.
 func (p *project) markSecrets(texts ...string) (all []string) {
 	for _, text := range texts {
-		all = append(all, secretsOf(p.service).replace(text, "<<%s>>"))
+		all = append(all, secretValues(p.service.Secrets).replace(text, "<<%s>>"))
 	}
 	return all
 }
 
 func (p *project) withReferences(text string) string {
 	return marked.ReplaceAllStringFunc(text, func(mark string) string {
-		if name := strings.Trim(mark, "<>"); secretsOf(p.service)[name] != "" {
+		if name := strings.Trim(mark, "<>"); p.service.Secrets[name] != "" {
 			return "${" + referencePrefix + name + "}"
 		}
 		return mark
@@ -81,7 +78,7 @@ func (p *project) withReferences(text string) string {
 // takePrivateValues turns the server's private variables into secrets. It returns their values, and
 // those to which the app file refers.
 func (p *project) takePrivateValues() (map[string]string, error) {
-	values, secrets := map[string]string{}, secretsOf(p.service)
+	values, secrets := map[string]string{}, secretValues(p.service.Secrets)
 	for name, value := range maps.Clone(p.server.env) {
 		if value == "" || !p.isFromOutside(name) && len(secrets.in(value)) == 0 {
 			continue
