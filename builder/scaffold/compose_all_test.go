@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -20,6 +21,8 @@ import (
 
 var (
 	variableNames = rapid.SampledFrom(strings.Fields("AA BB CC DD_KEY"))
+	// Compose has an older compose-go, which skips a line without a name.
+	refusedOnlyHere = regexp.MustCompile("key cannot be empty|no env file can hold")
 	// valueParts have the characters that mean something in one of the syntaxes on the way.
 	valueParts = rapid.SampledFrom([]string{
 		"a", "Long-value-1", "1.10", "no", " ", "#", " #", "'", `"`, `\n`, "ä", "=", "$$", "$AA", "${BB}", "${CC:-x y}", "${AA-z}",
@@ -134,7 +137,7 @@ func TestAppGetsTheVariablesThatDockerComposeGives(t *testing.T) {
 		dir := writeProject(t, files)
 		want := variablesOfCompose(rt, program, dir)
 		_, err := Adopt(dir, Choices{})
-		if err != nil && strings.Contains(err.Error(), "key cannot be empty") { // a later compose-go than Compose's refuses that
+		if refusedOnlyHere.MatchString(fmt.Sprint(err)) {
 			return
 		}
 		if (err != nil) != (want == nil) {
