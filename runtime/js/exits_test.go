@@ -28,7 +28,7 @@ var exits = map[string]string{
 		httpLength httpRead httpReadAll httpArrived httpPipe httpPrepare httpDataURL httpBoundary httpMultipart netConnect netRead
 		netFamily netReach netLimitsCiphers netReceive objectClasses objectNewID objectHasID objectOpen linkReceive processArguments
 		processEvents processListen processCPU processMemory processAttached processRead clientPeer clientPort clientRead fsRead
-		fsLoad fsInfo fsList fsLookup fsReadLink fsRealPath fsSpace sqliteNext projectIsStored netRoots`,
+		fsLoad fsInfo fsList fsLookup fsReadLink fsRealPath fsSpace sqliteNext projectIsStored netRoots netAddress`,
 	"it only computes": `mapStack settings dueTime schedule clock wakeAfter environment requestTicks finish projectFind htmlTokens
 		compression* encoding* url* crypto* node* intl* vm* wasm*`,
 }
