@@ -26,6 +26,8 @@ var (
 var sampleSeeds = []uint64{5, 105}
 
 // Without -availability.count, only the sample runs.
+//
+//test:nightly
 func TestAppsAnswerDuringDrawnFaults(t *testing.T) {
 	seeds := sampleSeeds
 	if *drawnCount > 0 {

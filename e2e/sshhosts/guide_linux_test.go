@@ -22,6 +22,7 @@ import (
 )
 
 //test:alone
+//test:nightly
 func TestGuideWorksFromEmptyHostsToTheirLoss(t *testing.T) {
 	w := newWorld(t)
 	r := newReader(w)
