@@ -7,14 +7,20 @@ import (
 	"strings"
 )
 
-// An entry of a tree stands for a whole directory of the project. Its field lacks says which files
-// of that directory the image doesn't have after all.
+// gaps lists the files of a copied directory that the image doesn't have. Each field has one
+// pattern per line instead of a slice, so that a [File] stays comparable.
+type gaps struct {
+	removed  string // by rm
+	excluded string // by `COPY --exclude`
+}
 
-// lack notes that the entries which contain a path don't have what is there.
+func (g gaps) lines() []string { return slices.Collect(strings.Lines(g.excluded + g.removed)) }
+
+// lack notes that a path was removed from the copied directories that contain it.
 func (t *tree) lack(name string) {
 	for n, f := range t.Files {
 		if rest, ok := Below(f.Path, name); ok && f.Source != "" && rest != "." {
-			t.Files[n].lacks += path.Join(f.Source, rest) + "\n"
+			t.Files[n].gaps.removed += path.Join(f.Source, rest) + "\n"
 		}
 	}
 }
@@ -24,23 +30,29 @@ func (t *tree) exclude(before []File, patterns []string, vars variables) {
 	for n, f := range t.Files {
 		for _, pattern := range patterns {
 			if f.IsDir && f.Source != "" && !slices.Contains(before, f) {
-				t.Files[n].lacks += path.Join(f.Source, vars.substitute(pattern)) + "\n"
+				t.Files[n].gaps.excluded += path.Join(f.Source, vars.substitute(pattern)) + "\n"
 			}
 		}
 	}
 }
 
-// rebuild notes a build. It may create the removed directories again.
+// rebuild notes a build. It may create removed directories again, and its usual outputs.
 func (t *tree) rebuild() {
 	t.HasUnnamedBuilds = true
 	for n, f := range t.Files {
-		t.Files[n].lacks = ""
-		for line := range strings.Lines(f.lacks) {
+		var kept gaps
+		for line := range strings.Lines(f.gaps.removed) {
 			info, err := fs.Stat(t.project, strings.TrimSuffix(line, "\n"))
-			if err == nil && !info.IsDir() || strings.ContainsAny(line, "*?[") {
-				t.Files[n].lacks += line
+			if err == nil && !info.IsDir() {
+				kept.removed += line
 			}
 		}
+		for line := range strings.Lines(f.gaps.excluded) {
+			if !BuildOutput.MatchString(strings.TrimSuffix(line, "\n")) {
+				kept.excluded += line
+			}
+		}
+		t.Files[n].gaps = kept
 	}
 }
 
@@ -48,12 +60,12 @@ func (t *tree) rebuild() {
 // of a copied directory. Another copy may have them.
 func (t *tree) Removed() (patterns []string) {
 	for _, f := range t.Files {
-		for line := range strings.Lines(f.lacks) {
+		for _, line := range f.gaps.lines() {
 			pattern := strings.TrimSuffix(line, "\n")
 			_, isOwn := Below(path.Join("/", f.Source), "/"+pattern)
 			isCopied := slices.ContainsFunc(t.Files, func(other File) bool {
 				_, has := Below(path.Join("/", other.Source), "/"+pattern)
-				return other.Source != "" && has && !strings.Contains("\n"+other.lacks, "\n"+line)
+				return other.Source != "" && has && !slices.Contains(other.gaps.lines(), line)
 			})
 			if isOwn && !isCopied && !slices.Contains(patterns, pattern) {
 				patterns = append(patterns, pattern)

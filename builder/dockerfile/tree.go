@@ -31,7 +31,7 @@ type File struct {
 	IsLink bool
 
 	linksTo string // the missing target of a symbolic link
-	lacks   string // see lacking.go; it has a line for each pattern, so that files stay comparable
+	gaps    gaps
 }
 
 // mayBeDir reports whether a build has yet to create the file, and its name suggests a directory.
@@ -80,7 +80,7 @@ func (t *tree) at(name string) (found []File) {
 		} else if rest, ok := Below(f.Path, name); ok && f.Source != "" {
 			if info, err := fs.Stat(t.project, path.Join(f.Source, rest)); err == nil {
 				source := path.Join(f.Source, rest)
-				found = append(found, File{Path: name, Source: source, IsDir: info.IsDir(), Built: f.Built, lacks: f.lacks})
+				found = append(found, File{Path: name, Source: source, IsDir: info.IsDir(), Built: f.Built, gaps: f.gaps})
 			}
 		}
 	}

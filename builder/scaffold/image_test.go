@@ -519,6 +519,10 @@ func TestNodeAppHasOnlyTheFilesOfItsImage(t *testing.T) {
 			files: sources{"Dockerfile": top + "COPY --exclude=**/local.json --exclude=assets . ." + start},
 			want:  "ignored: **/local.json assets data:",
 		},
+		"excluded before a build": {
+			files: sources{"Dockerfile": top + "COPY --exclude=config --exclude=**/dist . .\nRUN npm run build" + start},
+			want:  "ignored: config data:",
+		},
 		"removed in an earlier stage": {
 			files: sources{"Dockerfile": top + "COPY . .\nRUN rm config/l* package.json\n" + top + "COPY --from=0 /app ." + start},
 			want:  "ignored: config/local.json data:",
