@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -372,11 +373,12 @@ func TestRestartsDuringWritesAreNoDamage(t *testing.T) {
 	}
 }
 
+// Verify, which may look at any moment, once reported the healing before the new name was synced.
 func TestHealedFileSurvivesAPowerFailure(t *testing.T) {
 	t.Parallel()
 	c, _ := bank(t, 2)
 	n := c.followers()[0]
-	path := n.path("bank")
+	path, file := n.path("bank"), n.Current().State.withFile(key{"sql", "bank"}).file
 	good := readFile(t, path)
 	for name, spoil := range map[string]func(){
 		"changed": func() { forge(t, path, "250") },
@@ -385,9 +387,16 @@ func TestHealedFileSurvivesAPowerFailure(t *testing.T) {
 		findings, left := n.Damage().Watch(), t.TempDir()
 		spoil()
 		power := disktest.New(t, filepath.Dir(path))
+		failPower := sync.OnceFunc(func() { power.AfterPowerFailure(left, 0) })
+		power.BeforeSync(func(string) error {
+			if len(findings()) > 0 && file.Damage() == nil {
+				failPower()
+			}
+			return nil
+		})
 		n.verified(t)
 		awaitFinding(t, findings, damage.Healed)
-		power.AfterPowerFailure(left, 0)
+		failPower()
 		if !bytes.Equal(readFile(t, filepath.Join(left, filepath.Base(path))), good) {
 			t.Errorf("the file that was %s is damaged again", name)
 		}

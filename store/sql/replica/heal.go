@@ -103,11 +103,11 @@ func (h *healer) heal(ctx context.Context, k key, s *stored, why *pages.DamageEr
 			break
 		}
 	}
-	if err := s.file.Sync(); err != nil {
+	if err := errors.Join(s.file.Sync(), atomicfile.SyncPath(f.dir)); err != nil { // the file may be new
 		return false, err
 	}
 	if good, err := s.file.Recover(); good || err != nil {
-		return good, errors.Join(err, atomicfile.SyncPath(f.dir))
+		return good, err
 	}
 	still := s.file.Bad() // a transaction may have written the block meanwhile
 	if slices.ContainsFunc(lost, func(n uint32) bool { return still[n] == bad[n] }) {
