@@ -23,6 +23,9 @@ const (
 	idleWithin = 8 * time.Second
 	// failWithin is how long its check may fail without progress between the requests.
 	failWithin = 5 * time.Second
+	// After quietAfter, the rest of failWithin passes without requests. They hide the progress of a
+	// server whose timer keeps step with them.
+	quietAfter = 2 * time.Second
 	// stalledExitWithin is how long it then has to exit.
 	stalledExitWithin = time.Second
 	// startLook is the time between two looks at a starting process.
@@ -52,13 +55,18 @@ func (p *process) watchStart() (pause checkPause, stop func()) {
 		if !late { // an answer shows that it doesn't hang
 			p.guest.Progress.Add(1)
 		}
-		retry.Pause(ctx, startLook) // what the request itself causes is no progress
-		if failing += checkEvery; p.advances(ctx, checkEvery-startLook) || late || asksForPatience(status) {
-			failing = 0
-		}
-		if failing >= failWithin {
+		excused := late || asksForPatience(status)
+		if failing >= failWithin && !excused {
 			p.giveUp(fmt.Errorf("GET %s (--http-check) has failed for %s, while the server made no progress: %w",
 				p.rec.Load().GetSpec().GetHttpCheck(), failWithin, failure))
+		}
+		retry.Pause(ctx, startLook) // what the request itself causes is no progress
+		works := p.advances(ctx, checkEvery-startLook) || excused
+		for failing += checkEvery; !works && failing >= quietAfter && failing < failWithin; failing += checkEvery {
+			works = p.advances(ctx, checkEvery)
+		}
+		if works {
+			failing = 0
 		}
 	}
 	return pause, func() {
