@@ -61,6 +61,7 @@ var figures = []figure{
 	{"websockets", webSockets},
 	{"process", processes},
 	{"copies", copiesOfAProcess},
+	{"pictures", pictures},
 	{"wasi/speed", wasiServers},
 	{"wasi/power", wasiLosesPower},
 	{"process/poll", restartBesidePoll},

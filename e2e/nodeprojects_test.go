@@ -21,6 +21,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/image/webp"
+
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
@@ -166,6 +168,33 @@ func TestLargeStacksAnswerAsInNodeAfterEachDeploy(t *testing.T) {
 			}
 			app.run("grep -rls 'first edition' server.js src | xargs sed -i 's/first edition/second edition/'; wasmatrix deploy")
 			app.compare(url, p.start, []pageCall{page, {200, "POST /api", asJSON, `["ada", "é", "ada"]`}, {404, "GET /missing", "", ""}})
+		})
+	}
+}
+
+//test:large
+func TestLargeFrameworksOptimizeImages(t *testing.T) {
+	needNode22(t)
+	for name, path := range map[string]string{
+		"next": "/_next/image?url=%2Fwide.png&w=640&q=75", "astro": "/_image?href=%2Fwide.png&w=640&h=320&f=webp",
+	} {
+		t.Run(name, func(t *testing.T) {
+			app := nodeProject(t, name, "")
+			app.env = append(app.env, "NEXT_TELEMETRY_DISABLED=1", "ASTRO_TELEMETRY_DISABLED=1")
+			app.run(`node -e "require('sharp')({create: {width: 2000, height: 1000, channels: 3, background: 'red'}}).toFile('public/wide.png')"`)
+			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, app.initAndDeploy("")+path, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			request.Header.Set("Accept", "image/webp")
+			response, err := http.DefaultClient.Do(request)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer response.Body.Close()
+			if got, err := webp.DecodeConfig(response.Body); err != nil || got.Width != 640 || got.Height != 320 {
+				t.Errorf("%s: got %+v, %v", response.Status, got, err)
+			}
 		})
 	}
 }

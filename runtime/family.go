@@ -153,9 +153,9 @@ func (f *family) run(ctx context.Context, c *child) (code int, failure error) {
 func (f *family) remove(c *child) {
 	var cpu time.Duration
 	if w := c.work; w != nil {
-		cpu = w.turn.cpu.read()
+		cpu = w.computed()
 		w.stack.portion.resize(0)
-		w.duePause(cpu)
+		w.duePause(w.turn.cpu.read())
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -167,10 +167,10 @@ func (f *family) remove(c *child) {
 func (f *family) usage() Usage {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	cpu := f.main.work.turn.cpu.read() + f.endedCPU
+	cpu := f.main.work.computed() + f.endedCPU
 	for _, c := range f.children {
 		if c != nil && c.work != nil {
-			cpu += c.work.turn.cpu.read()
+			cpu += c.work.computed()
 		}
 	}
 	now, peak := f.memory.read()

@@ -233,7 +233,7 @@ func (i *Instance) newScriptRun(ctx context.Context) *scriptRun {
 func (r *scriptRun) Yield()                        { r.host.work.yield(r.ctx) }
 func (r *scriptRun) Block(wait func())             { r.host.work.block(r.ctx, wait) }
 func (r *scriptRun) Charge(computed time.Duration) { r.host.work.charge(r.ctx, computed) }
-func (r *scriptRun) Computed() time.Duration       { return r.host.work.turn.cpu.read() }
+func (r *scriptRun) Computed() time.Duration       { return r.host.work.computed() }
 func (r *scriptRun) Leave()                        { r.host.work.end() }
 func (r *scriptRun) Watch(f api.Function)          { r.host.work.stack.watch(f) }
 func (r *scriptRun) Unwatch(f api.Function)        { r.host.work.stack.unwatch(f) }

@@ -37,7 +37,7 @@ func (p *pace) pause(now, computed time.Duration) time.Duration {
 	return p.paid - now + pauseFor
 }
 
-// sharedPace is the one hard limit of a [family].
+// sharedPace is the one hard limit of a [family], or of a guest and its side turns.
 type sharedPace struct {
 	origin time.Time
 

@@ -30,7 +30,7 @@ func (i *Instance) Usage() Usage {
 
 func (i *Instance) ownUsage() Usage {
 	w := i.work
-	return Usage{CPU: w.turn.cpu.read(), Fuel: w.fuel.used.Load(), Memory: i.memory.now.Load(), PeakMemory: i.memory.peak.Load()}
+	return Usage{CPU: w.computed(), Fuel: w.fuel.used.Load(), Memory: i.memory.now.Load(), PeakMemory: i.memory.peak.Load()}
 }
 
 // stopwatch measures how long a guest has computed. Only the guest's goroutine starts and stops it,

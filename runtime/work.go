@@ -36,7 +36,8 @@ type work struct {
 	gate  *capability.Gate // a process doesn't compute while it is closed; may be nil
 	live  *live.Guest      // nil unless the guest is a process
 
-	sharedPace *sharedPace // replaces pace in a family with a hard limit
+	sharedPace *sharedPace  // replaces pace if others share the guest's hard limit
+	beside     atomic.Int64 // the CPU time of its side turns
 
 	spending spending
 	charges  charges

@@ -129,6 +129,12 @@ tools() {
 		echo 'setup: installing Docker Compose into bin/.tools'
 		micromamba create --yes --quiet --prefix "$dir/compose" --channel conda-forge --no-deps 'docker-compose=5'
 	fi
+	local version
+	for version in 0.33.5 0.35.6; do
+		[[ -d $dir/sharp-${version%.*}/node_modules/sharp ]] && continue
+		echo "setup: installing sharp $version into bin/.tools"
+		npm install --prefix "$dir/sharp-${version%.*}" --ignore-scripts --no-bin-links --no-audit --no-fund --loglevel error "sharp@$version"
+	done
 }
 
 packages() {

@@ -15,8 +15,8 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// Next.js contains its compiler and its server for development, which need threads, child processes
-// and sharp. Its server for production works without them. The app's own code is in the build,
+// Next.js contains its compiler and its server for development, which need threads and child
+// processes. Its server for production works without them. The app's own code is in the build,
 // which Next.js loads by computed paths. So the notes come from a check of that build alone.
 
 const builtByNext = "built-by-next"

@@ -41,13 +41,11 @@ func ReadManifest(dir string) (m Manifest, err error) {
 // setUpPackages replaces the packages that are slow or native, and the loaders of other add-ons.
 func (b *bundler) setUpPackages(build api.PluginBuild) {
 	b.setUpProvided(build)
-	const loaders = `^(bindings|node-gyp-build(-optional-packages)?|(@mapbox/)?node-pre-gyp|sharp)$`
+	setUpSharp(build)
+	const loaders = `^(bindings|node-gyp-build(-optional-packages)?|(@mapbox/)?node-pre-gyp)$`
 	build.OnResolve(api.OnResolveOptions{Filter: loaders}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
-		switch {
-		case b.Alias[args.Path] != "", installedIn(args.Path, args.ResolveDir) == "":
+		if b.Alias[args.Path] != "" || installedIn(args.Path, args.ResolveDir) == "" {
 			return api.OnResolveResult{}, nil
-		case args.Path == "sharp": // it computes the name of its file
-			return api.OnResolveResult{Path: args.Path, Namespace: addOn}, nil
 		}
 		return api.OnResolveResult{Path: ownerOf(args.Importer), Namespace: addOn}, nil
 	})

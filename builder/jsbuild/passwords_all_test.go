@@ -43,7 +43,7 @@ func TestLargeTestsOfPackagesForPasswords(t *testing.T) {
 				}
 			}
 			outcomes := outcomesIn(t, projectOutput(t, asProject(t, "a.js", all), all))
-			checkOutcomes(t, outcomes, func(string) string { return "passes" })
+			checkOutcomes(t, passwords, outcomes, func(string) string { return "passes" })
 			if len(outcomes) < suite.least {
 				t.Errorf("%d tests have run, want at least %d", len(outcomes), suite.least)
 			}
@@ -75,7 +75,7 @@ func TestLargePackagesForPasswordsAnswerAsInNode(t *testing.T) {
 		all["node_modules/"+name+"/index.js"] = "throw new Error('the real package')"
 	}
 	got := outcomesIn(t, projectOutput(t, asProject(t, "a.js", all), all))
-	checkOutcomes(t, got, func(call string) string { return want[call] })
+	checkOutcomes(t, passwords, got, func(call string) string { return want[call] })
 	if len(got) != len(want) {
 		t.Errorf("%d calls were made, and %d in Node.js", len(got), len(want))
 	}
@@ -99,9 +99,9 @@ func outcomesIn(t *testing.T, output string) map[string]string {
 	return outcomes
 }
 
-func checkOutcomes(t *testing.T, got map[string]string, want func(name string) string) {
+func checkOutcomes(t *testing.T, dir string, got map[string]string, want func(name string) string) {
 	t.Helper()
-	known, err := knownfailures.Read(filepath.Join(passwords, "failures.txt"))
+	known, err := knownfailures.Read(filepath.Join(dir, "failures.txt"))
 	must(t, err)
 	counts := map[knownfailures.Kind]int{}
 	for name, outcome := range got {

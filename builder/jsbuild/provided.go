@@ -17,7 +17,7 @@ import (
 
 const sameHashes, replicated = "which computes the same hashes natively", "whose files are replicated databases"
 
-// ownVersions has the packages that the node provides; see also runtime/js/project/builtins.ts.
+// ownVersions has the packages that the node provides as a whole; see also runtime/js/project/builtins.ts.
 var ownVersions = map[string]struct {
 	module, how string
 	isVersioned bool // the module is a function of the package's name, major and minor version
@@ -51,6 +51,9 @@ var signatures = []signature{
 	{Package: "bcryptjs", Entry: "index.js"},
 	{Package: "@node-rs/argon2", Entry: "index.js"},
 	{Package: "@node-rs/argon2", Entry: "browser.js"},
+	{Package: sharp, Entry: "lib/sharp.js"},
+	{Package: sharp, Entry: "dist/sharp.cjs"},
+	{Package: sharp, Entry: "dist/sharp.mjs"},
 }
 
 // matches reports whether the package in a directory has the signature.
@@ -66,7 +69,8 @@ func (s signature) matches(dir string, m Manifest) bool {
 // directory, under a name.
 func Provides(name, dir string) bool {
 	m, _ := ReadManifest(dir) // without one, it has no other name
-	return ownVersions[name].module != "" || slices.ContainsFunc(signatures, func(s signature) bool { return s.matches(dir, m) })
+	return name == sharp || ownVersions[name].module != "" ||
+		slices.ContainsFunc(signatures, func(s signature) bool { return s.matches(dir, m) })
 }
 
 // replacement describes an installed package that gets the node's version of the original.
@@ -147,6 +151,9 @@ func (b *bundler) loadBySignature(s signature, file string) api.OnLoadResult {
 	m, err := ReadManifest(dir)
 	if err != nil || b.Alias[s.Package] != "" || !s.matches(dir, m) {
 		return api.OnLoadResult{}
+	}
+	if s.Package == sharp {
+		return addOnOfSharp(file)
 	}
 	form := "module.exports = require(%q)"
 	if m.Type == "module" && filepath.Ext(file) == ".js" { // esbuild takes the file for a module, whatever it contains

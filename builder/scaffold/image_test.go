@@ -63,10 +63,10 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 			files: sources{
 				"Dockerfile": uiStage + "FROM node\nWORKDIR /app\nCOPY api .\nRUN npm ci --omit=dev\n" +
 					"COPY --from=ui /ui/dist public\nENV D=/app/d\nCMD npm start",
-				"api/package.json": `{"scripts": {"start": "node main"}, "dependencies": {"sharp": "1"}}`, "api/main.js": "",
+				"api/package.json": `{"scripts": {"start": "node main"}, "dependencies": {"re2": "1"}}`, "api/main.js": "",
 				"ui/package.json": viteBuild,
 			},
-			want: `sharp can't work … module: "api/main.js" build: "(cd ui && npm install --no-save && npm run build) && ` +
+			want: `re2 can't work … module: "api/main.js" build: "(cd ui && npm install --no-save && npm run build) && ` +
 				`(cd api && npm install --no-save --omit=dev)" env: D: "/app/api/d" PWD: "/app/api" … "ui/dist:/app/api/public" … ` +
 				"ignored: … ui/node_modules",
 		},

@@ -106,7 +106,7 @@ func TestFrameworksGetTheServerOfTheirBuild(t *testing.T) {
 		{"next", "node web", "", `module: "web.js" build: "npm install && npm run build" project: . `},
 		{"next", "next start", "export default { output: 'export' }", "docs/reference/sites.md"},
 		{"nuxt", "", "", `module: ".output/server/index.mjs" … ignored: !build node_modules .nuxt`},
-		{"@astrojs/node", "astro dev", "", `allowedDomains … passthroughImageService … module: "dist/server/entry.mjs"`},
+		{"@astrojs/node", "astro dev", "", `allowedDomains … module: "dist/server/entry.mjs"`},
 		{"astro", "astro dev", "", "docs/reference/sites.md"},
 		{"@react-router/serve", "node web ./build/server/index.js", "", "ignored: !build"},
 	} {
@@ -247,8 +247,8 @@ func TestDeployAppliesTheMigrationsOfPrisma(t *testing.T) {
 func TestDependenciesThatCannotWorkAreNamed(t *testing.T) {
 	wantInOrder(t, "^"+adoptFiles(t, map[string]string{
 		"package.json": `{"scripts": {"start": "node web"},
-			"dependencies": {"sharp": "1", "sqlite3": "6", "odd": "1", "bufferutil": "4"}}`,
+			"dependencies": {"re2": "1", "sharp": "1", "sqlite3": "6", "odd": "1", "bufferutil": "4"}}`,
 		"web.js": "", "node_modules/sqlite3/binding.gyp": "", "node_modules/odd/binding.gyp": "",
 		"node_modules/bufferutil/binding.gyp": "",
-	}), "^# odd can't work: it is a native add-on … WebAssembly # sharp can't work … use jimp app:")
+	}), "^# odd can't work: it is a native add-on … WebAssembly # re2 can't work … use re2js app:")
 }

@@ -15,7 +15,6 @@ const (
 
 // obstacles has advice for well-known packages of Node.js that can't work in a guest.
 var obstacles = []struct{ packages, advice string }{
-	{"sharp", isNative + "use jimp"},
 	{"canvas @napi-rs/canvas skia-canvas", isNative + "use pureimage, or @resvg/resvg-wasm for SVG"},
 	{"@resvg/resvg-js", isNative + "use @resvg/resvg-wasm"},
 	{"@node-rs/bcrypt", isNative + "use bcrypt, which reads the same hashes"},

@@ -41,8 +41,6 @@ var recipes = []recipe{
 		advice: []advice{
 			{"allowedDomains", "on a domain, Astro refuses forms with status 403, unless its configuration has " +
 				"`security: { allowedDomains: [{ hostname: 'DOMAIN' }] }`"},
-			{"service", "Astro's default image service needs sharp, which can't work, so <Image> fails on pages that are " +
-				"rendered on demand: set `image: { service: passthroughImageService() }` in its configuration"},
 		},
 	},
 	{uses: svelteAdapter, starts: []string{"vite"}, module: "build/index.js"},

@@ -12,8 +12,9 @@ import (
 
 var (
 	packageManifest = regexp.MustCompile(`(^|/)node_modules/(@[^/]+/)?[^/]+/package\.json$`)
-	// nativeCompiler matches packages of over 50 MB each that Next.js installs for its builds.
-	nativeCompiler = regexp.MustCompile(`node_modules/@(next/swc|swc/core)-(linux|darwin|win32)-[^/]*$`)
+	// largeBinary matches the compilers that Next.js installs for its builds, and the libraries of
+	// sharp. Each has 15 to 150 MB, and can't run on a node.
+	largeBinary = regexp.MustCompile(`node_modules/(@(next/swc|swc/core)-(linux|darwin|win32)|@img/sharp)-[^/]*$`)
 )
 
 // dependencies has the fields of a package.json that name other packages.
@@ -41,7 +42,7 @@ func (p *project) omitDevelopment() {
 	}
 	p.packages = slices.DeleteFunc(p.packages, func(f projectFile) bool {
 		for name := f.name; name != "."; name = path.Dir(name) {
-			if nativeCompiler.MatchString(name) {
+			if largeBinary.MatchString(name) {
 				return true
 			}
 			if needed[name] || tools[name] { // the innermost package decides

@@ -77,7 +77,7 @@ func TestOmitDevLeavesOutWhatOnlyDevelopmentNeeds(t *testing.T) {
 		"node_modules/@a/tool": `{"dependencies": {"both": "1", "web": "1", "linked": "1", "fast": "1", "used": "1"}}`,
 		"node_modules/both":    "{}", "node_modules/fast": "{}", "node_modules/lint": "{}", "node_modules/pg": "{}",
 		"node_modules/unnamed": `{"dependencies": {"used": "1"}}`, "node_modules/used": "{}",
-		"node_modules/@next/swc-linux-x64-gnu": "{}",
+		"node_modules/@next/swc-linux-x64-gnu": "{}", "node_modules/@img/sharp-libvips-linux-x64": "{}", "node_modules/@img/colour": "{}",
 	} {
 		writeTo(t, req, dir+"/package.json", manifest)
 	}
@@ -104,10 +104,10 @@ func TestOmitDevLeavesOutWhatOnlyDevelopmentNeeds(t *testing.T) {
 			t.Errorf("it leaves out %s, want %s", got, want)
 		}
 	}
-	wantWithout("@a/tool @next/swc-linux-x64-gnu both lint")
+	wantWithout("@a/tool @img/sharp-libvips-linux-x64 @next/swc-linux-x64-gnu both lint")
 	writeTo(t, req, "node_modules/@a/tool/bin/cli.js", "")
 	req.Module = modules + "/@a/tool/bin/cli.js"
-	wantWithout("@next/swc-linux-x64-gnu lint")
+	wantWithout("@img/sharp-libvips-linux-x64 @next/swc-linux-x64-gnu lint")
 }
 
 func TestOmitDevIsASetting(t *testing.T) {

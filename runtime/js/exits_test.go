@@ -30,7 +30,7 @@ var exits = map[string]string{
 		processEvents processListen processCPU processMemory processAttached processRead clientPeer clientPort clientRead fsRead
 		fsLoad fsInfo fsList fsLookup fsReadLink fsRealPath fsSpace sqliteNext projectIsStored netRoots netAddress`,
 	"it only computes": `mapStack settings dueTime schedule clock wakeAfter environment requestTicks finish projectFind htmlTokens
-		compression* encoding* url* crypto* node* intl* vm* wasm*`,
+		compression* encoding* url* crypto* node* intl* sharp* vm* wasm*`,
 }
 
 // A new function fails this test until somebody has decided how it passes the gate. The cache once

@@ -45,6 +45,7 @@ const modules: Record<string, () => unknown> = {
   'wasmatrix:html': () => require('./html'),
   'wasmatrix:lacking': () => require('./node/lacking').default,
   'wasmatrix:objects': objects,
+  'wasmatrix:sharp': () => require('./sharp'),
   'wasmatrix:sqlite3': () => require('./sqlite/sqlite3').default,
   'wasmatrix:wasm': () => require('./wasm').default,
   'wasmatrix:websocket': () => require('./net/websocket'),

@@ -17,6 +17,7 @@ import (
 	jsobjects "github.com/wasmatrix/wasmatrix/runtime/js/objects"
 	"github.com/wasmatrix/wasmatrix/runtime/js/process"
 	"github.com/wasmatrix/wasmatrix/runtime/js/project"
+	"github.com/wasmatrix/wasmatrix/runtime/js/sharp"
 	"github.com/wasmatrix/wasmatrix/runtime/js/sqlite"
 	"github.com/wasmatrix/wasmatrix/runtime/js/url"
 	"github.com/wasmatrix/wasmatrix/runtime/js/vm"
@@ -44,6 +45,7 @@ var parts = []native.Functions{
 	jsnet.Functions,
 	nodehttp.Functions,
 	jsfs.Functions,
+	sharp.Functions,
 	sqlite.Functions,
 	wasm.Functions,
 	jshtml.Functions,

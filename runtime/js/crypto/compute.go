@@ -56,7 +56,7 @@ func apart(g gate, f native.Function) native.Function {
 		if size := sizeOf(c.Args); size > maxAtOnce {
 			return nil, failed("this algorithm takes at most %d MiB at once, but got %d bytes: split the data", maxAtOnce>>20, size)
 		}
-		app := appOf(c.Run)
+		app := c.App()
 		if err := g.enter(c.Run, app); err != nil {
 			return nil, err
 		}
@@ -109,15 +109,6 @@ func (g gate) enter(r *native.Run, app string) error {
 }
 
 func (g gate) leave(app string) { g.places.Give(app, 1) }
-
-// appOf returns the app of a script, or "" while it loads.
-func appOf(r *native.Run) string {
-	if r.Session == nil {
-		return ""
-	}
-	caller := r.Session.Caller()
-	return caller.Database()
-}
 
 func sizeOf(args []any) (size int) {
 	for _, arg := range args {

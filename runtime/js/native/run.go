@@ -96,6 +96,8 @@ type Shared struct {
 	Held atomic.Int64
 	// Connections is the number of their last connection to a file of SQLite. They have one session.
 	Connections atomic.Uint32
+
+	work workQueue
 }
 
 // Child is another guest of a process's script.
@@ -153,6 +155,8 @@ type Guest interface {
 	// Charge counts what providers have computed during the session's last calls as the guest's
 	// time.
 	Charge(computed time.Duration)
+	// SideTurn is for [Run.Beside].
+	SideTurn() SideTurn
 	// Computed returns the CPU time of the guest.
 	Computed() time.Duration
 	// Drew notes that the script gets secret random numbers. Such a guest can't become a snapshot.
@@ -191,6 +195,15 @@ func (r *Run) Cause() fact.Cause {
 		return r.Object.Cause
 	}
 	return fact.CauseOf(r.Request)
+}
+
+// App returns the app of a script, or "" while it loads.
+func (r *Run) App() string {
+	if r.Session == nil {
+		return ""
+	}
+	caller := r.Session.Caller()
+	return caller.Database()
 }
 
 // GuestOfSession returns the run's [capability.Connection].Guest. The node's own connections in the
@@ -261,7 +274,7 @@ func (r *Run) Grown(bytes int) {
 // Compute runs a library's function that can't call Yield, and that ends by itself within a second.
 // It returns the context's error if the run is over first. So work must not use the call's bytes.
 func (r *Run) Compute(work func()) error {
-	err := r.await(start(work))
+	err := await(r.Ctx, start(work))
 	r.Yield()
 	return err
 }
@@ -271,7 +284,7 @@ func (r *Run) Compute(work func()) error {
 func (r *Run) ComputeLong(work func()) (err error) {
 	began, done := time.Now(), start(work) // first, because Block may end the guest at once
 	var took time.Duration
-	r.Block(func() { err, took = r.await(done), time.Since(began) })
+	r.Block(func() { err, took = await(r.Ctx, done), time.Since(began) })
 	r.Charge(took)
 	return err
 }
@@ -286,15 +299,15 @@ func start(work func()) <-chan any {
 	return done
 }
 
-func (r *Run) await(done <-chan any) error {
+func await(ctx context.Context, done <-chan any) error {
 	select {
 	case p := <-done:
 		if p != nil {
 			panic(p)
 		}
 		return nil
-	case <-r.Ctx.Done():
-		return r.Ctx.Err()
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

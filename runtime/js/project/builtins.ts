@@ -15,12 +15,24 @@ export const isBuiltin = (name: string): boolean => offered.has(name) || bare.ha
 export const loadBuiltin = (name: string): unknown => loadModule(bare.has(name) ? `node:${name}` : name);
 
 /** Makes the node's own version of a package. See also ownVersions in builder/jsbuild/provided.go. */
-type Replace = (name: string, version: string, loader: Loader) => unknown;
+type Replace = (name: string, version: string, loader: Loader, file: string) => unknown;
 
 const versioned =
   (module: string): Replace =>
   (name, version) =>
     (loadModule(module) as Callback)(name, ...version.split('.', 2).map(Number));
+
+const ofSharp = (): { addOn: Callback; platform: unknown } => loadModule('wasmatrix:sharp') as ReturnType<typeof ofSharp>;
+
+/** Only the file that loads the add-on is replaced. It has the constructor next to it. */
+const addOnOfSharp: Replace = (_name, _version, loader, file) =>
+  ofSharp().addOn(() => loader.realRequire(file.replace(/sharp(\.\w+)$/, 'constructor$1')));
+
+/** Returns what sharp gets for the modules that choose its binary. See also builder/jsbuild/sharp.go. */
+export function platformForSharp(name: string, importer: string): unknown {
+  const isAsked = /^(detect-libc|\.\/libvips(\.[cm]js)?)$/.test(name) && packageAround(directoryOf(importer))?.name === 'sharp';
+  return isAsked ? ofSharp().platform : undefined;
+}
 
 const ownVersions = new Map<string, Replace>([
   ['@node-rs/argon2', versioned('wasmatrix:argon2')],
@@ -28,10 +40,13 @@ const ownVersions = new Map<string, Replace>([
   ['bcrypt', versioned('wasmatrix:bcrypt')],
   ['bcryptjs', versioned('wasmatrix:bcrypt')],
   ['better-sqlite3', () => loadModule('wasmatrix:better-sqlite3')],
+  ['sharp', addOnOfSharp],
   ['sqlite3', () => loadModule('wasmatrix:sqlite3')],
   ['thread-stream', (_name, _version, loader) => threadStreamWith(loader)],
   ['real-require', (_name, _version, loader) => loader],
 ]);
+
+const isWhole = (name: string): boolean => ownVersions.has(name) && name !== 'sharp';
 
 /** Recognizes a provided package under any name. See signature in builder/jsbuild/provided.go. */
 export interface Signature {
@@ -46,11 +61,11 @@ type Found = [original: string, dir: string, manifest: Manifest | undefined];
 
 function findByName(asked: string, file: string): Found | undefined {
   const name = asked.replace(/-[0-9a-f]{16}$/, ''); // Turbopack adds a hash, and links that name to the package
-  if (!ownVersions.has(name)) return undefined;
+  if (!isWhole(name)) return undefined;
   const at = file.lastIndexOf(`/node_modules/${name}/`);
   const manifest = packageAround(at < 0 ? directoryOf(file) : `${file.slice(0, at)}/node_modules/${name}`);
   const [installed, dir] = [manifest?.name ?? name, manifest?.dir ?? directoryOf(file)];
-  if (ownVersions.has(installed)) return [installed, dir, manifest];
+  if (isWhole(installed)) return [installed, dir, manifest];
   return /^(bcrypt|better-sqlite3$)/.test(name) ? [name, dir, manifest] : undefined; // see aliasesToo in provided.go
 }
 
@@ -87,6 +102,7 @@ export function replacementOf(asked: string, file: string, loader: Loader, signa
   if (!found) return undefined;
   const [original, dir, manifest] = found;
   const version = (manifest?.name ?? original) === original ? `${manifest?.version}` : ''; // a fork counts in its own way
-  replacements[`${original} ${dir}`] ??= ownVersions.get(original)!(original, version, loader);
-  return replacements[`${original} ${dir}`];
+  const key = `${original} ${isWhole(original) ? dir : file}`;
+  replacements[key] ??= ownVersions.get(original)!(original, version, loader, file);
+  return replacements[key];
 }

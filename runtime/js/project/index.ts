@@ -9,7 +9,7 @@ import { invalidType, nodeError } from '../node/errors';
 import { resolve, workingDirectory } from '../node/path';
 import process from '../node/process';
 import url, { fileURLToPath } from '../node/url';
-import { bare, isBuiltin, loadBuiltin, replacementOf, type Signature } from './builtins';
+import { bare, isBuiltin, loadBuiltin, platformForSharp, replacementOf, type Signature } from './builtins';
 import { Evaluation, type Imported, namespaceOf, type Steps } from './evaluation';
 import { directoryOf, fileAt, findModule, packageAround, packagePaths, readJSON, readText, type Search } from './resolve';
 import { type Loader, threadOfTransports } from './transports';
@@ -165,7 +165,8 @@ const loader: Loader = { realImport: (name) => importLater(name, main), realRequ
 function fromNode(name: string, file: string, parent?: Module | null): unknown {
   if (name.endsWith('worker_threads') && parent?.filename?.includes('/pino-abstract-transport/')) return threadOfTransports;
   if (file.endsWith('.wasm')) return (loadModule('wasmatrix:wasm') as Callback)(file.slice(project.dir.length + 1));
-  return file[0] === '/' ? replacementOf(name, file, loader, project.signatures) : loadBuiltin(file);
+  if (file[0] !== '/') return loadBuiltin(file);
+  return platformForSharp(name, parent?.filename ?? '/') ?? replacementOf(name, file, loader, project.signatures);
 }
 
 /** Returns the one instance of a file. A module that throws is forgotten. */

@@ -35,6 +35,7 @@ const (
 	HTMLRewriter    = "wasmatrix:html"
 	Lacking         = "wasmatrix:lacking"
 	Objects         = "wasmatrix:objects"
+	Sharp           = "wasmatrix:sharp"
 	SQLite3         = "wasmatrix:sqlite3"
 	WebAssembly     = "wasmatrix:wasm"
 	WebSocketClient = "wasmatrix:websocket"
@@ -100,7 +101,7 @@ var modules = map[string]string{
 // extendedModules is like modules, for extended.ts.
 var extendedModules = map[string]string{
 	Bcrypt: "", BetterSQLite: "", Loopbacks: "", HTMLRewriter: "", Lacking: "", WebAssembly: "", WebSocketClient: "", Objects: "",
-	Argon2: "", SQLite3: "",
+	Argon2: "", Sharp: "", SQLite3: "",
 
 	"cloudflare:node":    "handleAsNodeRequest httpServerHandler",
 	"cloudflare:sockets": "connect",

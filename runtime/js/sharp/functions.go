@@ -1,0 +1,82 @@
+package sharp
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+)
+
+// Functions are declared in index.ts. Each takes [options] as JSON, and the contents of their inputs.
+var Functions = native.Functions{
+	"sharpMetadata": metadata,
+	"sharpPipeline": beside(runPipeline),
+	"sharpStats":    beside(stats),
+}
+
+// mostOptions limits the JSON of the options in bytes. It is enough for 2,000 overlays.
+const mostOptions = 1 << 20
+
+// metadata returns the header as JSON, and its EXIF, ICC, XMP and IPTC data.
+func metadata(c *native.Call) (_ any, err error) {
+	defer catch(&err)
+	o := readOptions(c, func(content []byte) []byte { return content })
+	h := o.Input.readHeader(c.Yield)
+	text, err := json.Marshal(h)
+	return []any{native.JSON(text), h.exif, h.icc, h.xmp, h.iptc}, err
+}
+
+// beside returns a function that works while the script goes on.
+func beside(work func(*job, *options) (any, error)) native.Function {
+	return func(c *native.Call) (_ any, err error) {
+		defer catch(&err)
+		o := readOptions(c, bytes.Clone)
+		return c.Beside(func(w *native.Worker) (_ any, err error) {
+			defer catch(&err)
+			return work(&job{worker: w, began: time.Now(), timeout: time.Duration(o.TimeoutSeconds) * time.Second}, o)
+		}), nil
+	}
+}
+
+func readOptions(c *native.Call, keep func([]byte) []byte) *options {
+	o, contents := new(options), c.Chunks(1)
+	c.DecodeUpTo(mostOptions, 0, o)
+	if len(contents) != 1+len(o.Composite) {
+		fail("each input needs a content")
+	}
+	o.Input.content = keep(contents[0])
+	for n := range o.Composite {
+		c.Yield()
+		o.Composite[n].Input.content = keep(contents[n+1])
+	}
+	return o
+}
+
+// stop is a panic that ends the work with an error. Each row of each step may be the last one, so
+// returned errors would bury the arithmetic.
+type stop struct{ err error }
+
+func check(err error) {
+	if err != nil {
+		panic(stop{err})
+	}
+}
+
+// fail ends the work. Programs compare some messages with those of sharp, so these begin alike.
+func fail(format string, args ...any) { check(fmt.Errorf(format, args...)) }
+
+// refuse ends the work for something that the real package can do.
+func refuse(what string) { check(errors.New("wasmatrix's sharp doesn't support " + what)) }
+
+func catch(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case stop:
+		*err = p.err
+	default:
+		panic(p)
+	}
+}
