@@ -45,7 +45,10 @@ func (s *sideTurn) Yield(ctx context.Context) error {
 }
 
 // Charge implements [native.SideTurn].
-func (s *sideTurn) Charge(computed time.Duration) { s.turn.charge(computed) }
+func (s *sideTurn) Charge(computed time.Duration) {
+	s.turn.charge(computed)
+	s.turn.cpu.stop(s.turn.cpu.now())
+}
 
 // Rest implements [native.SideTurn].
 func (s *sideTurn) Rest() {

@@ -15,7 +15,7 @@ import (
 type SideTurn interface {
 	// Yield waits until the goroutine may compute, or go on computing. It returns the context's error.
 	Yield(ctx context.Context) error
-	// Charge adds to the CPU time. It must follow Yield.
+	// Charge adds to the CPU time. It must follow Rest.
 	Charge(computed time.Duration)
 	// Rest lets others compute until the next Yield. It must be the last call.
 	Rest()
@@ -93,30 +93,22 @@ func (w *Worker) Give(bytes int) {
 	ram.Repay(w.ctx, int64(bytes))
 }
 
-// unbroken limits the calls of [Worker.Unbroken] on the node. Each keeps its place until it ends, even
-// if its guest has ended. So guests that are stopped can't pile them up.
+// unbroken limits the calls of [Worker.Unbroken] on the node.
 var unbroken = share.NewPool(share.Limits{Size: max(1, runtime.GOMAXPROCS(0)/2)})
 
-// Unbroken runs a library's function that can't yield, and that ends by itself within seconds. Other
-// guests get the worker's turn meanwhile. If the run is over first, Unbroken returns an error while
-// the function goes on. So the function must not use the worker, only the context.
+// Unbroken runs a library's function that can't yield, and that ends by itself within seconds. It must
+// not use the worker. Other guests get the worker's turn meanwhile. The end of the run waits for the
+// function, so that its memory and its time are never nobody's.
 func (w *Worker) Unbroken(work func(context.Context)) error {
 	w.turn.Rest()
 	if !unbroken.Take(w.ctx, w.app, 1) {
 		return w.ctx.Err()
 	}
-	began := time.Now()
-	err := await(w.ctx, start(func() {
+	func() {
 		defer unbroken.Give(w.app, 1)
+		began := time.Now()
 		work(w.ctx)
-	}))
-	if err != nil {
-		return err
-	}
-	took := time.Since(began)
-	if err := w.Yield(); err != nil {
-		return err
-	}
-	w.turn.Charge(took)
+		w.turn.Charge(time.Since(began))
+	}()
 	return w.Yield()
 }

@@ -274,7 +274,7 @@ func (r *Run) Grown(bytes int) {
 // Compute runs a library's function that can't call Yield, and that ends by itself within a second.
 // It returns the context's error if the run is over first. So work must not use the call's bytes.
 func (r *Run) Compute(work func()) error {
-	err := await(r.Ctx, start(work))
+	err := r.await(start(work))
 	r.Yield()
 	return err
 }
@@ -284,7 +284,7 @@ func (r *Run) Compute(work func()) error {
 func (r *Run) ComputeLong(work func()) (err error) {
 	began, done := time.Now(), start(work) // first, because Block may end the guest at once
 	var took time.Duration
-	r.Block(func() { err, took = await(r.Ctx, done), time.Since(began) })
+	r.Block(func() { err, took = r.await(done), time.Since(began) })
 	r.Charge(took)
 	return err
 }
@@ -299,15 +299,15 @@ func start(work func()) <-chan any {
 	return done
 }
 
-func await(ctx context.Context, done <-chan any) error {
+func (r *Run) await(done <-chan any) error {
 	select {
 	case p := <-done:
 		if p != nil {
 			panic(p)
 		}
 		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	case <-r.Ctx.Done():
+		return r.Ctx.Err()
 	}
 }
 

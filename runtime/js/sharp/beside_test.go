@@ -52,6 +52,20 @@ func TestPictureKeepsToTheHardLimitOfItsGuest(t *testing.T) {
 	}
 }
 
+func TestEncoderThatCantYieldCountsAsTheGuestsTime(t *testing.T) {
+	t.Parallel()
+	const source = `const input = { buffer: new Uint8Array(3e6).map((_, n) => n * n >> 9), rawWidth: 1000, rawHeight: 1000, rawChannels: 3 };
+		const cpuOf = async (formatOut) => {
+			const began = process.cpuUsage();
+			await run({ input, formatOut, webpLossless: true, webpEffort: 4 });
+			return process.cpuUsage(began).user;
+		};
+		cpuOf('webp').then((time) => console.log(time > 100_000))`
+	if exit, output := runProcess(t.Context(), t, source, runtime.Spec{}); output != "true" {
+		t.Errorf("%+v: %s", exit, output)
+	}
+}
+
 func TestPicturesTakeTurnsWithinTheMemoryLimit(t *testing.T) {
 	t.Parallel()
 	// One of 3000 by 3000 pixels has 35 MiB.

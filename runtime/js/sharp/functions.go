@@ -10,23 +10,21 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
-// Functions are declared in index.ts. Each takes [options] as JSON, and the contents of their inputs.
+// Functions are declared in index.ts. Each takes [options] as JSON, the contents of the input and of the
+// overlays, and each overlay as JSON.
 var Functions = native.Functions{
 	"sharpMetadata": metadata,
 	"sharpPipeline": beside(runPipeline),
 	"sharpStats":    beside(stats),
 }
 
-// mostOptions limits the JSON of the options in bytes. It is enough for 2,000 overlays.
-const mostOptions = 1 << 20
-
-// metadata returns the header as JSON, and its EXIF, ICC, XMP and IPTC data.
+// metadata returns the header as JSON, its EXIF, ICC, XMP and IPTC data, and the keyword and the text
+// of each comment.
 func metadata(c *native.Call) (_ any, err error) {
 	defer catch(&err)
-	o := readOptions(c, func(content []byte) []byte { return content })
-	h := o.Input.readHeader(c.Yield)
+	h := readOptions(c, func(content []byte) []byte { return content }).Input.readHeader(c.Yield)
 	text, err := json.Marshal(h)
-	return []any{native.JSON(text), h.exif, h.icc, h.xmp, h.iptc}, err
+	return append([]any{native.JSON(text), h.exif, h.icc, h.xmp, h.iptc}, h.comments...), err
 }
 
 // beside returns a function that works while the script goes on.
@@ -41,16 +39,19 @@ func beside(work func(*job, *options) (any, error)) native.Function {
 	}
 }
 
+// mostOverlays limits the arguments of composite.
+const mostOverlays = 10_000
+
 func readOptions(c *native.Call, keep func([]byte) []byte) *options {
-	o, contents := new(options), c.Chunks(1)
-	c.DecodeUpTo(mostOptions, 0, o)
-	if len(contents) != 1+len(o.Composite) {
-		fail("each input needs a content")
+	if count := len(c.List(2)); count > mostOverlays || len(c.List(1)) != 1+count {
+		fail("composite takes up to %d overlays, and each needs a content", mostOverlays)
 	}
+	o, contents := new(options), c.Chunks(1)
+	c.Decode(0, o)
 	o.Input.content = keep(contents[0])
-	for n := range o.Composite {
+	for n, text := range c.Texts(2) {
 		c.Yield()
-		o.Composite[n].Input.content = keep(contents[n+1])
+		o.overlays = append(o.overlays, givenOverlay{text, keep(contents[n+1])})
 	}
 	return o
 }

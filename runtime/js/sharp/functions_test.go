@@ -43,8 +43,8 @@ func (a aloneTurn) Yield(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// call runs a function with the defaults of sharp, which the members of an object in JSON replace. It
-// also returns the most bytes that were counted.
+// call runs a function with the defaults of sharp, which the members of an object in JSON replace. Further
+// contents are overlays with the same members. It also returns the most bytes that were counted.
 func call(t testing.TB, function, members string, limit int, contents ...[]byte) (result any, counted int, err error) {
 	t.Helper()
 	const defaults = `{"topOffsetPre": -1, "topOffsetPost": -1, "ensureAlpha": -1, "colourspace": "srgb", "formatOut": "input",
@@ -56,7 +56,8 @@ func call(t testing.TB, function, members string, limit int, contents ...[]byte)
 	for _, content := range contents {
 		list = append(list, content)
 	}
-	result, err = (&native.Call{Run: run, Args: []any{fmt.Sprintf(defaults, members), list}}).Invoke(Functions[function])
+	overlays := slices.Repeat([]any{"{" + members + "}"}, len(contents)-1)
+	result, err = (&native.Call{Run: run, Args: []any{fmt.Sprintf(defaults, members), list, overlays}}).Invoke(Functions[function])
 	if later, ok := result.(native.Later); ok {
 		result, err = later(t.Context())
 	}
@@ -177,12 +178,45 @@ func TestFilesThatWouldTakeLongAreRefused(t *testing.T) {
 	frame := asGIF[len(asGIF)-len(afterPalette(asGIF, gifStart, asGIF[10])) : len(asGIF)-1]
 	for want, content := range map[string][]byte{
 		"scans, but the limit is 100": slices.Insert(progressive, len(progressive)-2, bytes.Repeat(scan, mostScans)...),
-		"have more than 16 MiB":       slices.Insert(asPNG, pngStart, chunksFor(attachments{icc: make([]byte, mostMetadata+1)})...),
+		"have more than 2 MiB":        slices.Insert(asPNG, pngStart, chunksFor(attachments{icc: make([]byte, mostInflated+1)})...),
 		"more than 100000 frames":     slices.Insert(asGIF, len(asGIF)-1, bytes.Repeat(frame, mostFrames)...),
 	} {
 		if _, _, err := call(t, "sharpMetadata", `"width": 0`, 1<<30, content); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
+	}
+}
+
+// A PNG of 4 KB with a long curve that isn't monotonic once held a core for 20 minutes.
+func TestProfileWithALongCurveIsRefused(t *testing.T) {
+	t.Parallel()
+	pixels, input := noise(2, 3)
+	for _, curve := range []string{"curv\x00\x00\x00\x00\x00\x00\x10\x01", "mft2" + strings.Repeat("\x00", 46) + "\x10\x01"} {
+		profile := slices.Concat(icc.Srgb_xyz_profile_data, []byte(curve), make([]byte, 3*mostPoints))
+		file := slices.Insert(convert(t, input+","+outputs[2], pixels), pngStart, chunksFor(attachments{icc: profile})...)
+		if _, _, err := call(t, "sharpPipeline", outputs[2], 1<<30, file); !strings.Contains(fmt.Sprint(err), "4096 points") {
+			t.Errorf("%.4s: got %v", curve, err)
+		}
+	}
+}
+
+func TestDecodersThatNeedMoreThanThePixelsCountThat(t *testing.T) {
+	t.Parallel()
+	counted := func(file []byte) int {
+		_, bytes, err := call(t, "sharpPipeline", `"formatOut": "raw", "width": 8`, 1<<30, file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return bytes
+	}
+	pixels, input := noise(200, 3)
+	planes := convert(t, input+","+outputs[0], pixels)
+	const adobe = "\xff\xee\x00\x0eAdobe\x00\x00\x00\x00\x00\x00\x00" // the channels are RGB
+	if more := counted(slices.Insert(bytes.Clone(planes), 2, []byte(adobe)...)) - counted(planes); more != 4*200*200 {
+		t.Errorf("a JPEG with RGB counts %d bytes more", more)
+	}
+	if got := counted(convert(t, input+","+outputs[4], pixels)); got < 100<<20 {
+		t.Errorf("a lossless WebP counts %d bytes, but one of its size may need 130 MiB for codes", got)
 	}
 }
 
@@ -212,7 +246,7 @@ var steps = []string{
 	`"formatOut": "webp", "width": 3, "height": 2, "canvas": "crop", "position": 5, "blurSigma": 2, "minAmpl": 0.2, ` + withMetadata,
 	`"formatOut": "png", "rotationAngle": 30, "angle": 90, "extendLeft": 4, "extendWith": "mirror", "greyscale": true`,
 	`"formatOut": "jpeg", "topOffsetPre": 1, "widthPre": 5, "heightPre": 5, "width": 40, "kernel": "nearest", ` + withMetadata,
-	`"formatOut": "raw", "composite": [{"blend": "xor", "tile": true, "hasOffset": true, "left": 2, "top": 1}]`,
+	`"formatOut": "raw", "blend": "xor", "tile": true, "hasOffset": true, "left": 2, "top": 1`,
 }
 
 // Files come from strangers, and a script can pass any options. Neither may cause a panic.
@@ -224,12 +258,11 @@ func FuzzPictures(f *testing.F) {
 		f.Add(convert(f, input+","+output+","+withMetadata, pixels), steps[n])
 	}
 	f.Fuzz(func(t *testing.T, content []byte, members string) {
-		var o options
-		if !json.Valid([]byte("{"+members+"}")) || json.Unmarshal([]byte("{"+members+"}"), &o) != nil {
-			members, o = steps[len(members)%(len(steps)-1)], options{}
+		if !json.Valid([]byte("{" + members + "}")) {
+			members = steps[len(members)%len(steps)]
 		}
 		for function := range Functions {
-			contents := slices.Repeat([][]byte{content}, 1+len(o.Composite))
+			contents := slices.Repeat([][]byte{content}, 1+min(strings.Count(members, "blend"), 1))
 			_, _, err := call(t, function, members+`, "timeoutSeconds": 1`, 8<<20, contents...)
 			if errors.As(err, new(runtime.Error)) {
 				t.Error(err)

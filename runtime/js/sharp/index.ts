@@ -9,9 +9,9 @@ import { type Options, Translator } from './options';
 
 declare module '../core/host' {
   interface Host {
-    sharpMetadata(options: string, contents: Uint8Array[]): [Options, ...Uint8Array[]];
-    sharpPipeline(options: string, contents: Uint8Array[]): Promise<[Uint8Array, Options]>;
-    sharpStats(options: string, contents: Uint8Array[]): Promise<Options>;
+    sharpMetadata(options: string, contents: Uint8Array[], overlays: string[]): [Options, ...Uint8Array[]];
+    sharpPipeline(options: string, contents: Uint8Array[], overlays: string[]): Promise<[Uint8Array, Options]>;
+    sharpStats(options: string, contents: Uint8Array[], overlays: string[]): Promise<Options>;
   }
 }
 
@@ -31,8 +31,12 @@ async function contentOf({ file, buffer }: Options): Promise<Uint8Array> {
 
 async function metadata(input: Options, given: Options): Promise<Options> {
   const content = await contentOf(given);
-  const [result, ...parts] = host.sharpMetadata(JSON.stringify({ input }), [content]);
+  const [result, ...parts] = host.sharpMetadata(JSON.stringify({ input }), [content], []);
   for (const [n, name] of ['exif', 'icc', 'xmp', 'iptc'].entries()) if (parts[n].length > 0) result[name] = wrap(parts[n]);
+  for (let at = 4; at < parts.length; at += 2) {
+    result.comments ??= [];
+    (result.comments as object[]).push({ keyword: `${wrap(parts[at])}`, text: `${wrap(parts[at + 1])}` });
+  }
   if (result.xmp) result.xmpAsString = `${result.xmp}`;
   if (result.format !== 'raw') result.mediaType = `image/${result.format}`;
   if (given.buffer) result.size = content.length;
@@ -44,10 +48,10 @@ async function metadata(input: Options, given: Options): Promise<Options> {
 }
 
 /** Returns the arguments of the callback. A program may change its options as soon as this has returned a promise. */
-async function pipeline(options: Options, { input, composite, typedArrayOut }: Options): Promise<unknown[]> {
+async function pipeline(options: Options, overlays: string[], { input, composite, typedArrayOut }: Options): Promise<unknown[]> {
   const text = JSON.stringify(options);
   const inputs = [input, ...(composite as Options[]).map((overlay) => overlay.input)] as Options[];
-  const [bytes, info] = await host.sharpPipeline(text, await Promise.all(inputs.map(contentOf)));
+  const [bytes, info] = await host.sharpPipeline(text, await Promise.all(inputs.map(contentOf)), overlays);
   if (!options.fileOut) return [typedArrayOut ? bytes : wrap(bytes), info];
   await files.writeFile(options.fileOut, bytes);
   return [info];
@@ -90,13 +94,14 @@ export function addOn(loadConstructor: () => Sharp | { default: Sharp }): Option
   return {
     metadata: (given: Options, done: Callback) => inNextTask(() => metadata(inputOf(given), given.input as Options), done),
     stats(given: Options, done: Callback) {
-      const compute = async (text: string): Promise<Options> => host.sharpStats(text, [await contentOf(given.input as Options)]);
+      const compute = async (text: string): Promise<Options> =>
+        host.sharpStats(text, [await contentOf(given.input as Options)], []);
       inNextTask(() => compute(JSON.stringify({ input: inputOf(given) })), done);
     },
     pipeline(given: Options, done: Callback) {
       const notify = given.queueListener as Callback;
       inNextTask(
-        () => pipeline(translator.pipeline(given), given),
+        () => pipeline(translator.pipeline(given), translator.overlays(given), given),
         (error, results = []) => {
           running--;
           done(error, ...results);

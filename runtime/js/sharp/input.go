@@ -10,30 +10,31 @@ import (
 
 // header is the result of metadata.
 type header struct {
-	Format            string    `json:"format"`
-	Width             int       `json:"width"`
-	Height            int       `json:"height"`
-	Space             string    `json:"space"`
-	Channels          int       `json:"channels"`
-	Depth             string    `json:"depth"`
-	Density           int       `json:"density,omitempty"` // in pixels per inch
-	ResolutionUnit    string    `json:"resolutionUnit,omitempty"`
-	ChromaSubsampling string    `json:"chromaSubsampling,omitempty"`
-	IsProgressive     bool      `json:"isProgressive"`
-	IsPalette         bool      `json:"isPalette"`
-	BitsPerSample     int       `json:"bitsPerSample,omitempty"`
-	Pages             int       `json:"pages,omitempty"`
-	Loop              *int      `json:"loop,omitempty"`
-	Delay             []int     `json:"delay,omitempty"` // of each frame, in milliseconds
-	HasAlpha          bool      `json:"hasAlpha"`
-	Orientation       int       `json:"orientation,omitempty"`
-	Comments          []comment `json:"comments,omitempty"`
+	Format            string `json:"format"`
+	Width             int    `json:"width"`
+	Height            int    `json:"height"`
+	Space             string `json:"space"`
+	Channels          int    `json:"channels"`
+	Depth             string `json:"depth"`
+	Density           int    `json:"density,omitempty"` // in pixels per inch
+	ResolutionUnit    string `json:"resolutionUnit,omitempty"`
+	ChromaSubsampling string `json:"chromaSubsampling,omitempty"`
+	IsProgressive     bool   `json:"isProgressive"`
+	IsPalette         bool   `json:"isPalette"`
+	BitsPerSample     int    `json:"bitsPerSample,omitempty"`
+	Pages             int    `json:"pages,omitempty"`
+	Loop              *int   `json:"loop,omitempty"`
+	Delay             []int  `json:"delay,omitempty"` // of each frame, in milliseconds
+	HasAlpha          bool   `json:"hasAlpha"`
+	Orientation       int    `json:"orientation,omitempty"`
 
 	exif, icc, xmp, iptc []byte
+	comments             []any // alternating keywords and texts, as bytes
 
 	// decode returns the first frame, which needs up to decoderBytes. Raw pixels have no decode.
 	decode       func(*job) (image.Image, error)
 	decoderBytes int
+	isRGB        bool // a JPEG has no planes of YCbCr
 
 	// The frames of an animated WebP may be smaller than the picture. The first one is at frameAt.
 	hasSmallFrames bool
@@ -59,8 +60,8 @@ const (
 	longestSide = 100_000
 	// usualDensity is that of a JPEG or a PNG which names none.
 	usualDensity = 72
-	// mostFrames limits the frames of an animation, and mostMetadata each kind of metadata in bytes.
-	mostFrames, mostMetadata = 100_000, 16 << 20
+	// mostFrames limits the frames of an animation.
+	mostFrames = 100_000
 )
 
 // readHeader reads all but the pixels. yield must not return if the work is over.
@@ -90,7 +91,7 @@ func (in *input) readHeader(yield func()) *header {
 func (in *input) readFileHeader(h *header, yield func()) {
 	name, read := formatOf(in.content)
 	switch {
-	case name == "" || slices.Contains(in.Blocked, name):
+	case name == "" || strings.Contains(in.Blocked, name):
 		fail("Input %s contains unsupported image format", in.kind())
 	case read == nil:
 		fail("Input %s contains unsupported image format: wasmatrix's sharp reads JPEG, PNG, WebP and GIF, but not %s", in.kind(), name)

@@ -3,6 +3,7 @@ package sharp
 import (
 	"bytes"
 	"context"
+	"image"
 	"io"
 	"time"
 
@@ -30,21 +31,30 @@ func (j *job) take(bytes int) (give func()) {
 	return func() { j.worker.Give(bytes) }
 }
 
-// fewPixels is how many pixels the slowest encoder does in about 30 ms.
-const fewPixels = 100_000
+// fewPixels is how many pixels the slowest codec does in about 30 ms.
+const fewPixels = 50_000
 
-// encodeUnbroken runs an encoder that can't yield, and returns its output. Small pictures don't wait
-// for the large ones of other apps.
-func (j *job) encodeUnbroken(pixels int, encode func(io.Writer) error) []byte {
-	var out bytes.Buffer
-	var err error
-	if pixels <= fewPixels {
-		err = encode(&out)
+// unbroken runs a library's function that can't yield. If it is brief, it keeps the job's turn, and so
+// needn't wait for the large pictures of other apps.
+func (j *job) unbroken(isBrief bool, work func(pause func() error)) {
+	if isBrief {
+		work(func() error { return nil })
 	} else {
-		check(j.worker.Unbroken(func(context.Context) { err = encode(&out) }))
+		check(j.worker.Unbroken(func(ctx context.Context) { work(ctx.Err) }))
 	}
-	check(err)
 	j.yield()
+}
+
+// decodeUnbroken runs a decoder that computes long between two reads.
+func (j *job) decodeUnbroken(isBrief bool, decode func(io.Reader) (image.Image, error), content []byte) (m image.Image, err error) {
+	j.unbroken(isBrief, func(pause func() error) { m, err = decode(&pausing{content, pause}) })
+	return m, err
+}
+
+// encodeUnbroken returns the output of an encoder that can't yield.
+func (j *job) encodeUnbroken(isBrief bool, encode func(io.Writer) error) []byte {
+	var out bytes.Buffer
+	j.unbroken(isBrief, func(func() error) { check(encode(&out)) })
 	return out.Bytes()
 }
 

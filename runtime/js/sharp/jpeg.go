@@ -2,7 +2,6 @@ package sharp
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"image"
@@ -20,7 +19,7 @@ const (
 	baselineFrame, extendedFrame, progressiveFrame = 0xc0, 0xc1, 0xc2
 	startOfImage, endOfImage, startOfScan          = 0xd8, 0xd9, 0xda
 	firstRestart                                   = 0xd0
-	app0, app1, app2, app13                        = 0xe0, 0xe1, 0xe2, 0xed
+	app0, app1, app2, app13, app14                 = 0xe0, 0xe1, 0xe2, 0xed, 0xee
 )
 
 // The beginnings of segments with metadata.
@@ -33,6 +32,8 @@ const (
 const (
 	// mostScans limits the passes of a progressive file, each of which visits all pixels. Encoders write about 10.
 	mostScans = 100
+	// adobeTransform is the place of the byte that says whether the channels are YCbCr.
+	adobeTransform = 11
 	// longestSegment is in bytes.
 	longestSegment = 65533
 )
@@ -65,7 +66,15 @@ func readJPEGHeader(h *header, content []byte, yield func()) error {
 		return fmt.Errorf("the JPEG has %d scans, but the limit is %d", scans, mostScans)
 	}
 	h.icc = slices.Concat(profile[:]...)
-	h.decode = func(j *job) (image.Image, error) { return decodeJPEG(j, content, h.IsProgressive) }
+	if h.isRGB {
+		h.decoderBytes += 4 * h.Width * h.Height
+	}
+	h.decode = func(j *job) (image.Image, error) {
+		if h.IsProgressive || h.isRGB { // the decoder does much of its work after the last read
+			return j.decodeUnbroken(h.Width*h.Height <= fewPixels, jpeg.Decode, content)
+		}
+		return jpeg.Decode(j.yielding(content))
+	}
 	return nil
 }
 
@@ -99,6 +108,7 @@ func (h *header) readJPEGFrame(marker byte, data []byte) {
 	components := data[componentsAt:]
 	h.Channels, h.IsProgressive, h.ChromaSubsampling = len(components)/3, marker == progressiveFrame, "4:4:4"
 	luma := components[1]
+	h.isRGB = h.isRGB || components[0] == 'R'
 	if h.Channels > 1 && luma != 0x11 {
 		h.ChromaSubsampling = "4:2:0" // sharp has no other name
 	}
@@ -125,6 +135,8 @@ func (h *header) readJPEGMetadata(marker byte, data []byte) {
 		h.xmp = data[len(xmpPrefix):]
 	case marker == app13 && begins(iptcPrefix) && h.iptc == nil:
 		h.iptc = data
+	case marker == app14 && begins("Adobe") && len(data) > adobeTransform:
+		h.isRGB = h.isRGB || data[adobeTransform] == 0
 	case marker == app0 && begins(jfifPrefix) && len(data) >= jfifLength:
 		if unit, dots := data[7], binary.BigEndian.Uint16(data[8:]); dots > 1 && (unit == 1 || unit == 2) {
 			h.setDensity(float64(dots), unit == 2)
@@ -139,18 +151,6 @@ func (h *header) setDensity(dots float64, perCentimeter bool) {
 	if h.Density = int(math.Round(dots)); dots <= 25.4 { // libvips has one pixel per millimeter for "unknown"
 		h.Density = 0
 	}
-}
-
-// decodeJPEG returns the planes of a file. The decoder does most of its work on a progressive file
-// after it has read all of it.
-func decodeJPEG(j *job, content []byte, isProgressive bool) (image.Image, error) {
-	if !isProgressive {
-		return jpeg.Decode(j.yielding(content))
-	}
-	var decoded image.Image
-	var err error
-	check(j.worker.Unbroken(func(ctx context.Context) { decoded, err = jpeg.Decode(&pausing{content, ctx.Err}) }))
-	return decoded, err
 }
 
 func encodeJPEG(p *picture, o *options, kept attachments) []byte {
@@ -171,13 +171,13 @@ func encodeJPEG(p *picture, o *options, kept attachments) []byte {
 	if kept.exif != nil {
 		settings.Exif = slices.Concat([]byte(exifPrefix), kept.exif)
 	}
-	bytesPerPixel := 8 // planes, coefficients and the file
+	bytesPerPixel, brief := 8, 20*fewPixels // for planes, coefficients and the file
 	if o.JpegProgressive || settings.Subsampling == jpegn.Subsample444 {
-		bytesPerPixel = 20
+		bytesPerPixel, brief = 20, 2*fewPixels
 	}
 	p.job.take(bytesPerPixel * (p.width + 16) * (p.height + 16))
 	pixels := (*image.RGBA)(p.image()) // the same for an opaque picture, and faster
-	return p.job.encodeUnbroken(p.width*p.height/10, func(to io.Writer) error { return jpegn.Encode(to, pixels, settings) })
+	return p.job.encodeUnbroken(p.width*p.height <= brief, func(to io.Writer) error { return jpegn.Encode(to, pixels, settings) })
 }
 
 func segmentsFor(kept attachments) (all []jpegn.Segment) {

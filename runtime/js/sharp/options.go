@@ -1,5 +1,7 @@
 package sharp
 
+import "encoding/json"
+
 // options are those of sharp, under its names. options.ts lists them, and fills in what older
 // versions call differently. Numbers have 32 bits, so that no sum or product of two overflows an int.
 type options struct {
@@ -33,7 +35,7 @@ type options struct {
 	BlurSigma         float64 // -1 for a box of 3 by 3 pixels
 	MinAmpl           float64
 	Precision         string
-	Composite         []overlay
+	overlays          []givenOverlay
 	RemoveAlpha       bool
 	EnsureAlpha       float64 // -1, or the opacity from 0 to 1
 	Colourspace       string
@@ -70,9 +72,9 @@ const (
 type input struct {
 	content []byte
 
-	File    string   // empty for a buffer
-	Blocked []string // formats
-	Pages   int32    // how many frames to read; -1 for all
+	File    string // empty for a buffer
+	Blocked string // formats, with spaces between them
+	Pages   int32  // how many frames to read; -1 for all
 
 	LimitInputPixels, LimitInputChannels float64 // 0 for none
 	AutoOrient, IgnoreIcc                bool
@@ -81,6 +83,20 @@ type input struct {
 	RawPremultiplied                          bool
 	CreateWidth, CreateHeight, CreateChannels int32
 	CreateBackground                          color
+}
+
+// givenOverlay is an [overlay] as JSON. It is decoded when it is used, because the memory of a call
+// that waits counts only as that of its arguments.
+type givenOverlay struct {
+	text    string
+	content []byte
+}
+
+func (g givenOverlay) decode() *overlay {
+	const longest = 32 << 10 // package json can't yield
+	o := &overlay{Input: input{content: g.content}}
+	check(json.Unmarshal([]byte(g.text[:min(len(g.text), longest)]), o))
+	return o
 }
 
 // overlay is an argument of composite.

@@ -90,23 +90,24 @@ export class Translator {
     const defaults = { ...(this.defaults.input as Options), page: 0, rawDepth: 'uchar', rawPageHeight: 0, createPageHeight: 0 };
     const isBlocked = (name: string): boolean => this.#blocked.has(name + (given.file ? 'File' : 'Buffer'));
     const blocked = Object.keys(loaders).flatMap((name) => (isBlocked(name) ? loaders[name] : []));
-    return { ...pick(given, defaults, usedOfInput, harmlessOfInput), blocked };
+    return { ...pick(given, defaults, usedOfInput, harmlessOfInput), blocked: blocked.join(' ') };
   }
 
   pipeline(given: Options): Options {
     const options = pick(given, this.defaults, used, harmless);
     const input = this.input(given.input as Options);
-    const composite = (given.composite as Options[]).map((overlay) => ({
-      ...overlay,
-      input: this.input(overlay.input as Options),
-    }));
     // Versions before 0.34.4, 0.34 and 0.33 have other names.
     options.rotateBefore ??= given.rotateBeforePreExtract;
     options.orientBefore ??= given.rotateBeforePreExtract;
     input.autoOrient ??= given.useExifOrientation;
+    if (given.useExifOrientation) options.angle = 0;
     options.minAmpl ??= 0.2;
     if (given.withMetadata) Object.assign(options, { keepMetadata: 0b1111, withIccProfile: given.withMetadataIcc || 'srgb' });
-    return { ...options, input, composite };
+    return { ...options, input };
+  }
+
+  overlays({ composite }: Options): string[] {
+    return (composite as Options[]).map((overlay) => JSON.stringify({ ...overlay, input: this.input(overlay.input as Options) }));
   }
 }
 

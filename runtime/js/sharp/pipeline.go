@@ -190,7 +190,7 @@ func (l *pipeline) prepareColors() {
 	if l.Greyscale {
 		p.makeGrey()
 	}
-	p.hasAlpha = p.hasAlpha || len(l.Composite) > 0
+	p.hasAlpha = p.hasAlpha || len(l.overlays) > 0
 }
 
 // reshape takes the steps that move and mix pixels.
@@ -253,8 +253,8 @@ func (l *pipeline) finishColors() {
 	if p.premultiplied {
 		p.unpremultiply()
 	}
-	for n := range l.Composite {
-		p.composite(&l.Composite[n])
+	for _, given := range l.overlays {
+		p.composite(given.decode())
 	}
 	if l.RemoveAlpha && p.hasAlpha {
 		p.hasAlpha = false

@@ -14,17 +14,12 @@ import (
 	"slices"
 )
 
-// comment is a text in a PNG.
-type comment struct {
-	Keyword string `json:"keyword"`
-	Text    string `json:"text"`
-}
-
 const (
 	// pngSignature and pngStart are lengths. The start ends with the chunk IHDR.
 	pngSignature, pngStart = 8, 33
 	xmpKeyword             = "XML:com.adobe.xmp"
 	mostComments           = 1000
+	mostInflated           = 2 << 20 // bytes of all compressed texts and profiles
 	inchesPerMeter         = 1 / 0.0254
 )
 
@@ -43,7 +38,7 @@ func readPNGHeader(h *header, content []byte, yield func()) error {
 	if h.Depth = "uchar"; bits == 16 {
 		h.Depth = "ushort"
 	}
-	texts := &inflater{left: mostMetadata, yield: yield}
+	texts := &inflater{left: mostInflated, yield: yield}
 	for rest := content[pngSignature:]; len(rest) >= 12 && string(rest[4:8]) != "IEND"; {
 		yield()
 		length := int(binary.BigEndian.Uint32(rest))
@@ -81,7 +76,7 @@ func (h *header) readPNGChunk(name string, data []byte, texts *inflater) (err er
 	case name == "iCCP" && len(rest) > 0:
 		h.icc, err = texts.read(rest[1:], true)
 	case name == "tEXt":
-		text, err = texts.read(rest, false)
+		text = rest
 	case name == "zTXt" && len(rest) > 0:
 		text, err = texts.read(rest[1:], true)
 	case name == "iTXt" && len(rest) > 2:
@@ -91,13 +86,13 @@ func (h *header) readPNGChunk(name string, data []byte, texts *inflater) (err er
 	}
 	if string(keyword) == xmpKeyword {
 		h.xmp = text
-	} else if text != nil && len(h.Comments) < mostComments && len(keyword) < 80 {
-		h.Comments = append(h.Comments, comment{string(keyword), string(text)})
+	} else if text != nil && len(h.comments) < 2*mostComments {
+		h.comments = append(h.comments, keyword, text)
 	}
 	return err
 }
 
-// inflater limits the sum of the texts and profiles in a file.
+// inflater limits the sum of the compressed texts and profiles in a file.
 type inflater struct {
 	left  int // bytes
 	yield func()
@@ -105,12 +100,12 @@ type inflater struct {
 
 // read returns nil for damaged data, which libpng skips, too.
 func (i *inflater) read(data []byte, isCompressed bool) ([]byte, error) {
-	var damage error
-	if isCompressed {
-		data, damage = i.inflate(data)
+	if !isCompressed {
+		return data, nil
 	}
+	data, damage := i.inflate(data)
 	if i.left -= len(data); i.left < 0 {
-		return nil, fmt.Errorf("the texts and profiles of the PNG have more than %d MiB", mostMetadata>>20)
+		return nil, fmt.Errorf("the compressed texts and profiles of the PNG have more than %d MiB", mostInflated>>20)
 	}
 	if damage != nil {
 		data = nil

@@ -31,7 +31,6 @@ type channelStatistics struct {
 
 func stats(j *job, o *options) (any, error) {
 	h := o.Input.readHeader(j.yield)
-	o.Input.Pages = 1
 	p := o.Input.load(j, h, 1)
 	s := statistics{IsOpaque: p.image().Opaque(), Dominant: p.dominantColor()}
 	scale := 1

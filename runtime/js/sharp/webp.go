@@ -2,7 +2,6 @@ package sharp
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -57,9 +56,27 @@ func readWebPHeader(h *header, content []byte, yield func()) error {
 		return errors.New("the first frame of the WebP is larger than the picture")
 	}
 	const bytesPerPixel = 8 // a lossless picture with a palette is copied
-	h.decoderBytes = bytesPerPixel*(size.X+16)*(size.Y+16) + 2*len(frame)
-	h.decode = func(j *job) (image.Image, error) { return decodeWebP(j, frame, size) }
+	tables := huffmanBytes(frame, size, yield)
+	h.decoderBytes = bytesPerPixel*(size.X+16)*(size.Y+16) + 2*len(frame) + tables
+	h.decode = func(j *job) (image.Image, error) {
+		// The frame gets a file of its own, because the decoder knows no animations. It checks the size.
+		pixels, flags := pixelChunks(frame, j.yield)
+		return j.decodeUnbroken(size.X*size.Y <= 4*fewPixels && tables <= 8<<20, webp.Decode, webpFile(flags, size, pixels))
+	}
 	return nil
+}
+
+// huffmanBytes returns how much memory the codes in the lossless parts of a frame may take. Only
+// decoding tells the number of their groups.
+func huffmanBytes(frame []byte, size image.Point, yield func()) int {
+	const mostGroups, leastPerGroup, bytesPerGroup, tile = 2600, 30, 55 << 10, 4
+	length := 0
+	for name, data := range webpChunks(frame, yield) {
+		if name == "ALPH" || name == "VP8L" {
+			length += len(data)
+		}
+	}
+	return bytesPerGroup * min(mostGroups, length/leastPerGroup, (size.X/tile+1)*(size.Y/tile+1))
 }
 
 func (h *header) readWebPChunk(name string, data []byte) {
@@ -92,17 +109,6 @@ func webpChunks(rest []byte, yield func()) iter.Seq2[string, []byte] {
 }
 
 func uint24(b []byte) int { return int(b[0]) | int(b[1])<<8 | int(b[2])<<16 }
-
-// decodeWebP gives the chunks of one frame a file of their own, because the decoder knows no
-// animations. It refuses a frame that has another size.
-func decodeWebP(j *job, frame []byte, size image.Point) (image.Image, error) {
-	pixels, flags := pixelChunks(frame, j.yield)
-	file := webpFile(flags, size, pixels)
-	var decoded image.Image
-	var err error
-	check(j.worker.Unbroken(func(ctx context.Context) { decoded, err = webp.Decode(&pausing{file, ctx.Err}) }))
-	return decoded, err
-}
 
 // pixelChunks returns the chunks that have the pixels of a frame, and the flags that they need.
 func pixelChunks(frame []byte, yield func()) (chunks []byte, flags byte) {
@@ -142,12 +148,15 @@ func encodeWebP(p *picture, o *options, kept attachments) []byte {
 		Quality: int(min(o.WebpQuality, 100)), Method: int(min(o.WebpEffort, slowestMethod)), Threads: 1,
 		Lossless: o.WebpLossless || o.WebpNearLossless, Exact: o.WebpExact,
 	}
-	bytesPerPixel, isOpaque := 12, p.image().Opaque()
-	if settings.Lossless || !isOpaque { // an alpha channel is always lossless
-		bytesPerPixel = 72
+	bytesPerPixel, megapixels, isOpaque := 12, 64, p.image().Opaque() // so that it ends within about 10 s
+	if settings.Lossless || !isOpaque {                               // an alpha channel is always lossless
+		bytesPerPixel, megapixels = 72, 16
+	}
+	if p.width*p.height > megapixels*1e6 {
+		refuse(fmt.Sprintf("writing such a WebP with more than %d megapixels", megapixels))
 	}
 	p.job.take(bytesPerPixel * (p.width + 16) * (p.height + 16))
-	file := p.job.encodeUnbroken(p.width*p.height, func(to io.Writer) error { return vpx.Encode(to, p.image(), settings) })
+	file := p.job.encodeUnbroken(p.width*p.height <= fewPixels, func(to io.Writer) error { return vpx.Encode(to, p.image(), settings) })
 	if kept.icc == nil && kept.exif == nil && kept.xmp == nil {
 		return file
 	}
