@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
@@ -165,6 +166,9 @@ func (a *Agent) Register(s grpc.ServiceRegistrar) {
 // further orders, stops every instance and gives the voters a moment to receive the changes. It
 // gives up when ctx ends.
 func (a *Agent) StopAll(ctx context.Context) {
+	if deadline, ok := ctx.Deadline(); ok {
+		defer time.AfterFunc(time.Until(deadline)-leaveWithin, a.handlers.endOvertime).Stop()
+	}
 	a.mu.Lock()
 	a.closing = true
 	all := make([]*instance, 0, len(a.live))

@@ -22,6 +22,9 @@ type handlers struct {
 	guests *guests
 	life   context.Context // ends with the agent
 	record func(*pb.Event)
+	// overtime ends when the node can't wait any longer for processes with a long stop timeout.
+	overtime    context.Context
+	endOvertime context.CancelFunc
 
 	memory  *budget.Budget
 	lanes   lanes
@@ -34,6 +37,7 @@ func newHandlers(a *Agent) *handlers {
 		memory: budget.New(a.engine.Memory(), a.memoryForRequests, a.engine.LimitIdle),
 	}
 	hs := a.guests.handlers
+	hs.overtime, hs.endOvertime = context.WithCancel(a.life)
 	crowded := func() bool { return hs.memory.Used() > hs.memory.Total()/2 }
 	hs.objects = objects.NewHost(a.cfg.NodeID, a.cfg.Cluster, a.cfg.Clock, crowded)
 	context.AfterFunc(a.life, a.engine.Memory().OnShortage(hs.memory.Shrink))

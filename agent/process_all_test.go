@@ -4,11 +4,13 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -251,6 +254,40 @@ func TestProcessGetsItsStopSignal(t *testing.T) {
 	if got := strings.Join(p.lines(), " "); !strings.Contains(got, "SIGUSR2") || strings.Contains(got, "SIGTERM") {
 		t.Errorf("the log has %q", got)
 	}
+}
+
+func TestProcessGetsItsTimeToExit(t *testing.T) {
+	t.Parallel()
+	var stops sync.WaitGroup // they only wait, so they needn't take turns as parallel tests do
+	for name, c := range map[string]struct {
+		timeout, needed, ofNode time.Duration
+		want                    string
+	}{
+		"shorter":         {time.Second, time.Hour, 0, "killed, because it has not exited within 1s after SIGTERM"},
+		"longer":          {time.Minute, 11 * time.Second, 0, "saved"},
+		"node has time":   {time.Minute, 11 * time.Second, time.Hour, "saved"},
+		"node has little": {fact.LongestStop, time.Hour, leaveWithin, "killed, because its node is shutting down"},
+	} {
+		stops.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				p := nodeForProcesses(t).start(t, func(s *pb.InstanceSpec) { s.StopTimeout = durationpb.New(c.timeout) })
+				const saves = "!process.on('SIGTERM', () => setTimeout(() => { console.log('saved'); process.exit() }, %d))"
+				p.answers(fmt.Sprintf(saves, c.needed.Milliseconds()), "false")
+				i := p.find(p.id)
+				if c.ofNode > 0 {
+					ctx, cancel := context.WithTimeout(t.Context(), c.ofNode)
+					defer cancel()
+					p.StopAll(ctx)
+				}
+				i.stop(errStopped)
+				<-i.done
+				if got := strings.Join(p.lines(), " "); !strings.Contains(got, c.want) {
+					t.Errorf("the log has %q", got)
+				}
+			})
+		})
+	}
+	stops.Wait()
 }
 
 func TestProcessBehindItsGate(t *testing.T) {

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -18,9 +19,10 @@ import (
 // sleeps, and nothing is about to wake it.
 
 const (
-	// exitWithin is how long a process has after SIGTERM, as in Docker. Before that, its requests
-	// have as long to finish.
+	// exitWithin is how long the requests of a stopping process have to finish.
 	exitWithin = 10 * time.Second
+	// leaveWithin is what a leaving node needs after its processes have ended.
+	leaveWithin = 5 * time.Second
 	// answerWithin is how long a busy process has after SIGTERM to answer its last requests.
 	answerWithin = 2 * time.Second
 	// A process rests if it does so at restingLooks looks in a row. A single look may come just
@@ -69,17 +71,35 @@ func (p *process) terminate() {
 	}
 	signal, number := fact.StopSignalOf(p.rec.Load().GetSpec())
 	p.guest.Post(live.Terminate, number)
-	late := time.After(exitWithin)
+	signaled := time.Now()
 	if p.served != nil {
 		p.awaitRest(finished, answerWithin, p.served.areOwed)
 		p.served.endUnanswered()
 	}
+	p.awaitExit(signal, signaled)
+}
+
+// awaitExit kills a process that doesn't exit in time. A node that leaves grants more than the usual
+// time only while it has that time itself.
+func (p *process) awaitExit(signal string, signaled time.Time) {
+	within := fact.StopTimeoutOf(p.rec.Load().GetSpec())
 	select {
 	case <-p.ended:
-	case <-late:
-		p.out.remark("the process was killed, because it has not exited within %s after %s", exitWithin, signal)
-		p.kill(errClosed)
+		return
+	case <-time.After(time.Until(signaled.Add(min(within, fact.UsualStop)))):
 	}
+	why := fmt.Sprintf("it has not exited within %s after %s", within, signal)
+	select {
+	case <-p.ended:
+		return
+	case <-time.After(time.Until(signaled.Add(within))):
+	case <-p.handlers.overtime.Done():
+		if within > fact.UsualStop {
+			why = "its node is shutting down, and has used up its --drain-timeout"
+		}
+	}
+	p.out.remark("the process was killed, because %s", why)
+	p.kill(errClosed)
 }
 
 // awaitRest waits until the requests have finished, until the way the process rests is enough,

@@ -128,7 +128,7 @@ func validateProcess(s *pb.InstanceSpec) error {
 	case (WritesAlone(s) || BorrowsVolume(s)) && !StopsOnPartition(s):
 		return errors.New("a process with a volume or with sql:write must not run twice: set --on-partition stop")
 	}
-	if err := validateStopSignal(s); err != nil {
+	if err := validateStop(s); err != nil {
 		return err
 	}
 	if err := validateDatabaseFile(s); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -33,12 +34,29 @@ func StopSignalOf(s *pb.InstanceSpec) (name string, number uint32) {
 	return name, stopSignals[name]
 }
 
-func validateStopSignal(s *pb.InstanceSpec) error {
+// The times that a process may have to exit after its signal. The usual one is Docker's.
+const ShortestStop, UsualStop, LongestStop = time.Second, 10 * time.Second, 5 * time.Minute
+
+// StopTimeoutOf returns how long a process has to exit after its signal.
+func StopTimeoutOf(s *pb.InstanceSpec) time.Duration {
+	return cmp.Or(s.GetStopTimeout().AsDuration(), UsualStop)
+}
+
+// Overtime returns how much longer than usual a process may take to exit. Whoever waits for a stop
+// adds that to the time that it allows.
+func Overtime(s *pb.InstanceSpec) time.Duration { return max(StopTimeoutOf(s)-UsualStop, 0) }
+
+func validateStop(s *pb.InstanceSpec) error {
+	getsSignals := s.GetProcess() && !s.GetWasiProcess()
 	switch name, number := StopSignalOf(s); {
 	case number == 0:
 		return fmt.Errorf("--stop-signal %.40q: want a name such as SIGINT", name)
-	case s.GetStopSignal() != "" && (!s.GetProcess() || s.GetWasiProcess()):
+	case StopTimeoutOf(s) < ShortestStop || StopTimeoutOf(s) > LongestStop:
+		return fmt.Errorf("--stop-timeout %s: want 1s to 5m", StopTimeoutOf(s))
+	case s.GetStopSignal() != "" && !getsSignals:
 		return errors.New("only a Go or Node.js process gets signals: add --process, or remove --stop-signal")
+	case s.GetStopTimeout() != nil && !getsSignals:
+		return errors.New("only a Go or Node.js process gets a time to exit: add --process, or remove --stop-timeout")
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 // A key that neither list has is named to the user, also one that Compose gains later.
 var (
 	usedKeys = strings.Fields(`build command configs entrypoint env_file environment expose extends healthcheck image ports
-		profiles stop_signal volumes working_dir build.args build.context build.dockerfile build.target`)
+		profiles stop_grace_period stop_signal volumes working_dir build.args build.context build.dockerfile build.target`)
 	// harmlessKeys are about what a guest lacks, such as users, or what the node does in its own
 	// way, such as restarts and logs. A note names the services of depends_on and links.
 	harmlessKeys = strings.Fields(`annotations attach cap_drop container_name depends_on develop group_add init label_file labels

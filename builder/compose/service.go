@@ -8,6 +8,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 )
@@ -25,6 +26,7 @@ type Service struct {
 	Entrypoint, Command []string
 	WorkingDir          string
 	StopSignal          string
+	StopTimeout         *time.Duration
 	Ports               []int // for TCP
 	// Check is the command of the health check. If it is empty but not nil, there is none.
 	Check  []string
@@ -52,7 +54,7 @@ type Mount struct {
 func (s *Service) describe(r Request, p *project, name string) error {
 	c := p.Services[name]
 	s.Name, s.Entrypoint, s.Command, s.WorkingDir, s.Check = name, c.Entrypoint, c.Command, c.WorkingDir, checkOf(c.HealthCheck)
-	s.StopSignal = c.StopSignal
+	s.StopSignal, s.StopTimeout = c.StopSignal, (*time.Duration)(c.StopGracePeriod)
 	if c.Build != nil {
 		s.Context, s.Target, s.Args = r.inProject(c.Build.Context), c.Build.Target, c.Build.Args.ToMapping()
 	}

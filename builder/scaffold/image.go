@@ -160,7 +160,7 @@ func (p *project) takeImage(image *dockerfile.Image, l layout) {
 		l.apply(one)
 	}
 	p.takePort(image)
-	p.takeStopSignal(image)
+	p.takeStop(image)
 	p.takeVolume(image, l)
 	p.takeFiles(image, l)
 	p.takeService(image.Service, l)
@@ -206,11 +206,17 @@ func (p *project) takePort(image *dockerfile.Image) {
 	}
 }
 
-func (p *project) takeStopSignal(image *dockerfile.Image) {
+func (p *project) takeStop(image *dockerfile.Image) {
 	var err error
 	p.stopSignal, err = fact.ParseStopSignal(cmp.Or(image.StopSignal, "SIGTERM"))
 	if err != nil {
 		p.imageNotef("%s; the app gets SIGTERM", err)
+	}
+	if wanted := image.Service.StopTimeout; wanted != nil {
+		p.stopTimeout = min(max(*wanted, fact.ShortestStop), fact.LongestStop)
+		if *wanted > fact.LongestStop {
+			p.imageNotef("stop_grace_period is %s, but a process can have at most %s to exit", *wanted, fact.LongestStop)
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/wasmatrix/wasmatrix/builder/compose"
@@ -64,7 +65,8 @@ type project struct {
 	serverFiles []string // in addition to files
 	omitsDev    bool     // deployed goes without the packages for development
 
-	migrations, database, stopSignal string // as in the app file
+	migrations, database, stopSignal string        // as in the app file
+	stopTimeout                      time.Duration // 0 for the default
 
 	service compose.Service
 	omitted []string          // the variables of env files that only Compose reads
@@ -319,6 +321,9 @@ func (p *project) settings(of program, role string) string {
 	}
 	if isServer && p.stopSignal != "" {
 		text += "    stop-signal: " + p.stopSignal + "\n"
+	}
+	if isServer && p.stopTimeout != 0 {
+		text += "    stop-timeout: " + p.stopTimeout.String() + "\n"
 	}
 	if isServer && p.database != "" {
 		text += "    database: " + scalar(p.database) + " # the file that gets the migrations\n"

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/builder/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
@@ -48,6 +49,10 @@ func processFlags() []cli.Flag {
 		&cli.StringFlag{
 			Name: "stop-signal", Value: "SIGTERM", EnvVars: flags.Env("stop-signal"),
 			Usage: "the `SIGNAL` that asks a Go or Node.js process to exit",
+		},
+		&cli.GenericFlag{
+			Name: "stop-timeout", Value: flags.Duration(fact.UsualStop), EnvVars: flags.Env("stop-timeout"),
+			Usage: "the `TIME` that a Go or Node.js process has to exit after its signal, from 1s to 5m",
 		},
 		&cli.BoolFlag{
 			Name: "early-commits", EnvVars: flags.Env("early-commits"),
@@ -133,6 +138,11 @@ func readProcess(c *cli.Context, spec *pb.InstanceSpec) (err error) {
 		return usage.Errorf(c, "--stop-signal: %s", err)
 	}
 	spec.StopSignal = signal
+	if timeout := c.Duration("stop-timeout"); timeout < fact.ShortestStop {
+		return usage.Errorf(c, "--stop-timeout %s: want 1s to 5m", timeout)
+	} else if timeout != fact.UsualStop {
+		spec.StopTimeout = durationpb.New(timeout)
+	}
 	spec.EarlyCommits, spec.WritableFiles = c.Bool("early-commits"), c.Bool("writable-files")
 	if c.IsSet("volume-size") {
 		spec.VolumeBytes, err = flags.Size(c, "volume-size")

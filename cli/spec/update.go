@@ -47,6 +47,7 @@ var FieldsOf = map[string]string{
 	"early-commits":   "early_commits",
 	"writable-files":  "writable_files",
 	"stop-signal":     "stop_signal",
+	"stop-timeout":    "stop_timeout",
 	"start-timeout":   "start_timeout",
 	"http-max-body":   "http_max_body_bytes",
 	"static":          "static",

@@ -11,7 +11,7 @@ var (
 	EarlierSecrets = declare("earlier-secrets", "earlier values of secrets")
 	Copies         = declare("copies", "copies of a process with data, and commands beside it")
 	FileLocks      = declare("file-locks", "the file locks of Go programs that this version builds")
-	StopSignals    = declare("stop-signals", "stop signals")
+	StopSignals    = declare("stop-signals", "stop signals and timeouts")
 	Trials         = declare("trials", "trials")
 	// A leader without it would answer a repeated call with only the last of its results.
 	EarlierResults = guardingData(declare("earlier-results", "remembering each result of a call"))

@@ -231,7 +231,11 @@ func (r *releaseRollout) stop(stops []*pb.Instance) error {
 	if len(stops) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(r.term.Ctx, deployer.Patience)
+	within := deployer.Patience
+	for _, i := range stops {
+		within = max(within, deployer.Patience+fact.Overtime(i.GetSpec()))
+	}
+	ctx, cancel := context.WithTimeout(r.term.Ctx, within)
 	defer cancel()
 	r.plans.StopsBegan(stops)
 	defer r.plans.StopsEnded(stops)

@@ -102,13 +102,13 @@ func (p *part) look() *pb.StartFailure {
 
 // stalled returns the part that is to blame if there has been no progress for too long, or nil.
 func stalled(l Leader, progress *rollout.Progress, parts []*part) *part {
-	var jobs time.Duration
+	var ending time.Duration
 	for _, p := range parts {
 		if p.Left() > 0 && len(p.Step.Starts)+len(p.Step.Starting) == 0 { // it only waits for old instances to end
-			jobs = max(jobs, p.Step.JobsWithin)
+			ending = max(ending, p.Step.EndsWithin)
 		}
 	}
-	if progress.Stalled(time.Now()) < Patience+jobs {
+	if progress.Stalled(time.Now()) < Patience+ending {
 		return nil
 	}
 	var starting []*pb.Instance

@@ -17,7 +17,7 @@ var needs = []struct {
 	host, all bool
 }{
 	{feature.Copies, func(s *pb.InstanceSpec) bool { return fact.SharesDisk(s) || s.GetCopy()+s.GetCopies() > 0 }, true, true},
-	{feature.StopSignals, func(s *pb.InstanceSpec) bool { return s.GetStopSignal() != "" }, true, true},
+	{feature.StopSignals, func(s *pb.InstanceSpec) bool { return s.GetStopSignal() != "" || s.GetStopTimeout() != nil }, true, true},
 	{feature.FileLocks, (*pb.InstanceSpec).GetLocksFiles, true, true},
 }
 

@@ -52,8 +52,8 @@ type Step struct {
 	Unproven int
 	// How many old instances the leader is about to stop, because others have replaced them.
 	Finishing int
-	// JobsWithin is how long old workers may take to finish their jobs.
-	JobsWithin time.Duration
+	// EndsWithin is how much longer than usual the old instances may take to end.
+	EndsWithin time.Duration
 	// OnTrial is set if a new command runs. It may still fail right after its start.
 	OnTrial bool
 	// A new instance that has failed. The other fields don't matter then.
@@ -67,7 +67,7 @@ func (s Step) Unready() int {
 
 // Reach returns what to do next to reach a goal. named are all known records with its name.
 func Reach(g Goal, named []*pb.Instance) Step {
-	s := Step{JobsWithin: JobsWithin(named)}
+	s := Step{EndsWithin: EndsWithin(named)}
 	var right, wrong []line
 	for _, l := range lines(named) {
 		switch {
@@ -112,11 +112,12 @@ func Reach(g Goal, named []*pb.Instance) Step {
 	return s
 }
 
-// JobsWithin returns how long the live instances among some may take to finish their jobs.
-func JobsWithin(named []*pb.Instance) (longest time.Duration) {
+// EndsWithin returns how long the live instances among some may take to finish their jobs, or to exit
+// after the usual time.
+func EndsWithin(named []*pb.Instance) (longest time.Duration) {
 	for _, i := range named {
 		if fact.Live(i.GetStatus()) {
-			longest = max(longest, fact.JobsWithin(i.GetSpec()))
+			longest = max(longest, fact.JobsWithin(i.GetSpec()), fact.Overtime(i.GetSpec()))
 		}
 	}
 	return longest

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -100,7 +101,7 @@ func (d *disk) alone(ctx context.Context, change func(context.Context) error) (e
 	writer, run := volume.NewWriter(), d.tables(ctx)
 	d.cluster.Remark("%s stops until this is done", d.spec.GetName())
 	beats, err := reserve(ctx, writer, run)
-	for heard := time.Now(); err == nil && beats > 0 && time.Since(heard) < stopsWithin; {
+	for heard := time.Now(); err == nil && beats > 0 && time.Since(heard) < stopsWithin+fact.Overtime(d.spec); {
 		<-time.After(reserveEvery)
 		before := beats
 		if beats, err = reserve(ctx, writer, run); beats != before {

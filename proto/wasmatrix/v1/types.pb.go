@@ -699,7 +699,9 @@ type InstanceSpec struct {
 	// The module asks its node for the locks of files.
 	LocksFiles bool `protobuf:"varint,74,opt,name=locks_files,json=locksFiles,proto3" json:"locks_files,omitempty"`
 	// The signal that asks a process to exit, such as SIGINT. It is empty for SIGTERM.
-	StopSignal    string `protobuf:"bytes,75,opt,name=stop_signal,json=stopSignal,proto3" json:"stop_signal,omitempty"`
+	StopSignal string `protobuf:"bytes,75,opt,name=stop_signal,json=stopSignal,proto3" json:"stop_signal,omitempty"`
+	// How long a process has to exit after that signal. It is unset for 10 s.
+	StopTimeout   *durationpb.Duration `protobuf:"bytes,76,opt,name=stop_timeout,json=stopTimeout,proto3" json:"stop_timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1194,6 +1196,13 @@ func (x *InstanceSpec) GetStopSignal() string {
 		return x.StopSignal
 	}
 	return ""
+}
+
+func (x *InstanceSpec) GetStopTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.StopTimeout
+	}
+	return nil
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3763,7 +3772,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xed\x15\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xab\x16\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3843,7 +3852,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\vlocks_files\x18J \x01(\bR\n" +
 	"locksFiles\x12\x1f\n" +
 	"\vstop_signal\x18K \x01(\tR\n" +
-	"stopSignal\x1a6\n" +
+	"stopSignal\x12<\n" +
+	"\fstop_timeout\x18L \x01(\v2\x19.google.protobuf.DurationR\vstopTimeout\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -4283,65 +4293,66 @@ var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	10, // 13: wasmatrix.v1.InstanceSpec.origin:type_name -> wasmatrix.v1.Origin
 	39, // 14: wasmatrix.v1.InstanceSpec.objects:type_name -> wasmatrix.v1.InstanceSpec.ObjectsEntry
 	50, // 15: wasmatrix.v1.InstanceSpec.start_timeout:type_name -> google.protobuf.Duration
-	9,  // 16: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
-	0,  // 17: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
-	3,  // 18: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
-	51, // 19: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
-	51, // 20: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
-	51, // 21: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
-	51, // 22: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
-	51, // 23: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
-	13, // 24: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
-	19, // 25: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
-	50, // 26: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
-	17, // 27: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
-	16, // 28: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
-	15, // 29: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
-	40, // 30: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
-	41, // 31: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
-	51, // 32: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
-	51, // 33: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
-	51, // 34: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
-	51, // 35: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
-	4,  // 36: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
-	7,  // 37: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
-	50, // 38: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
-	19, // 39: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
-	51, // 40: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
-	42, // 41: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
-	43, // 42: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
-	23, // 43: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
-	5,  // 44: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	51, // 45: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
-	50, // 46: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	50, // 47: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
-	28, // 48: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	50, // 49: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
-	26, // 50: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
-	33, // 51: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
-	32, // 52: wasmatrix.v1.NodeLoad.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
-	44, // 53: wasmatrix.v1.NodeLoad.volume_bytes:type_name -> wasmatrix.v1.NodeLoad.VolumeBytesEntry
-	12, // 54: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
-	27, // 55: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	51, // 56: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	50, // 57: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	50, // 58: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	50, // 59: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
-	33, // 60: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
-	32, // 61: wasmatrix.v1.NodeVitals.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
-	45, // 62: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
-	6,  // 63: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	46, // 64: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	47, // 65: wasmatrix.v1.MemoryBudget.purposes:type_name -> wasmatrix.v1.MemoryBudget.PurposesEntry
-	48, // 66: wasmatrix.v1.MemoryBudget.apps:type_name -> wasmatrix.v1.MemoryBudget.AppsEntry
-	49, // 67: wasmatrix.v1.DiskBudget.full_histories:type_name -> wasmatrix.v1.DiskBudget.FullHistoriesEntry
-	34, // 68: wasmatrix.v1.DiskBudget.copy:type_name -> wasmatrix.v1.CopySize
-	50, // 69: wasmatrix.v1.DiskBudget.FullHistoriesEntry.value:type_name -> google.protobuf.Duration
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	50, // 16: wasmatrix.v1.InstanceSpec.stop_timeout:type_name -> google.protobuf.Duration
+	9,  // 17: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
+	0,  // 18: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
+	3,  // 19: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
+	51, // 20: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
+	51, // 21: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
+	51, // 22: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
+	51, // 23: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
+	51, // 24: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
+	13, // 25: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
+	19, // 26: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
+	50, // 27: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
+	17, // 28: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
+	16, // 29: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
+	15, // 30: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
+	40, // 31: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
+	41, // 32: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
+	51, // 33: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
+	51, // 34: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
+	51, // 35: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
+	51, // 36: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
+	4,  // 37: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
+	7,  // 38: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
+	50, // 39: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
+	19, // 40: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
+	51, // 41: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
+	42, // 42: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
+	43, // 43: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
+	23, // 44: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
+	5,  // 45: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
+	51, // 46: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
+	50, // 47: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	50, // 48: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	28, // 49: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
+	50, // 50: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	26, // 51: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
+	33, // 52: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
+	32, // 53: wasmatrix.v1.NodeLoad.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
+	44, // 54: wasmatrix.v1.NodeLoad.volume_bytes:type_name -> wasmatrix.v1.NodeLoad.VolumeBytesEntry
+	12, // 55: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
+	27, // 56: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
+	51, // 57: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	50, // 58: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	50, // 59: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	50, // 60: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	33, // 61: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
+	32, // 62: wasmatrix.v1.NodeVitals.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
+	45, // 63: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	6,  // 64: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
+	46, // 65: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	47, // 66: wasmatrix.v1.MemoryBudget.purposes:type_name -> wasmatrix.v1.MemoryBudget.PurposesEntry
+	48, // 67: wasmatrix.v1.MemoryBudget.apps:type_name -> wasmatrix.v1.MemoryBudget.AppsEntry
+	49, // 68: wasmatrix.v1.DiskBudget.full_histories:type_name -> wasmatrix.v1.DiskBudget.FullHistoriesEntry
+	34, // 69: wasmatrix.v1.DiskBudget.copy:type_name -> wasmatrix.v1.CopySize
+	50, // 70: wasmatrix.v1.DiskBudget.FullHistoriesEntry.value:type_name -> google.protobuf.Duration
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }
