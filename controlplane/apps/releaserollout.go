@@ -231,11 +231,7 @@ func (r *releaseRollout) stop(stops []*pb.Instance) error {
 	if len(stops) == 0 {
 		return nil
 	}
-	within := deployer.Patience
-	for _, i := range stops {
-		within = max(within, deployer.Patience+fact.Overtime(i.GetSpec()))
-	}
-	ctx, cancel := context.WithTimeout(r.term.Ctx, within)
+	ctx, cancel := context.WithTimeout(r.term.Ctx, deployer.Patience+rollout.Overtime(stops))
 	defer cancel()
 	r.plans.StopsBegan(stops)
 	defer r.plans.StopsEnded(stops)

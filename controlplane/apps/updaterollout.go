@@ -79,7 +79,8 @@ func (g *updateGoal) Look(p *rollout.Part) *pb.StartFailure {
 	}
 	p.Step.AwaitRuns(time.Since(g.update.GetStartedAt().AsTime()))
 	unproven, finishing := rollout.Unproven(g.update, named)
-	p.Step.Unproven, p.Step.EndsWithin, g.someWillEnd = unproven, rollout.EndsWithin(named), unproven+finishing > 0
+	p.Step.Unproven, p.Step.JobsWithin, g.someWillEnd = unproven, rollout.JobsWithin(named), unproven+finishing > 0
+	p.Step.Overtime = rollout.Overtime(named)
 	switch starts := len(p.Step.Starts); {
 	case starts > 0 && unproven == 0: // nothing has been replaced yet
 		g.answered = g.canAnswer(named)

@@ -60,12 +60,17 @@ type oneStart struct {
 	takes time.Duration
 	fails bool
 	batch bool
+	// overtime is that of the old process. Only the first look sees it.
+	overtime time.Duration
 
 	sent bool
 }
 
 func (g *oneStart) Look(p *rollout.Part) *pb.StartFailure {
 	p.Step, p.Batch = rollout.Step{}, g.batch
+	if !g.sent {
+		p.Step.Overtime = g.overtime
+	}
 	if !g.sent || p.Busy {
 		p.Step.Starts = []rollout.Start{{ID: "new"}}
 	}
@@ -113,6 +118,10 @@ func TestHowARolloutEnds(t *testing.T) {
 		"a node that compiles is progress": {
 			script{goals: goals{"a": takes(90 * time.Second)}, prepares: 90 * time.Second},
 			[]string{"1m30s: UPDATE_STATE_SUCCEEDED []"},
+		},
+		"a start waits for a process with a long stop timeout": {
+			script{goals: goals{"a": &oneStart{takes: 150 * time.Second, overtime: 100 * time.Second}}},
+			[]string{"2m30s: UPDATE_STATE_SUCCEEDED []"},
 		},
 		// An update was once undone because its starts had succeeded after more than a minute.
 		"a slow batch doesn't stall": {

@@ -41,6 +41,8 @@ type part struct {
 	name   string
 	goal   Goal
 	answer chan *pb.StartFailure // receives the result of the orders while the part is busy
+	// overtime is the longest one of its steps. The wait for a process isn't over when it has exited.
+	overtime time.Duration
 }
 
 // reach starts and stops instances until all goals are reached, or the term ends. It returns the
@@ -102,13 +104,15 @@ func (p *part) look() *pb.StartFailure {
 
 // stalled returns the part that is to blame if there has been no progress for too long, or nil.
 func stalled(l Leader, progress *rollout.Progress, parts []*part) *part {
-	var ending time.Duration
+	var jobs, overtime time.Duration
 	for _, p := range parts {
+		p.overtime = max(p.overtime, p.Step.Overtime)
+		overtime = max(overtime, p.overtime)
 		if p.Left() > 0 && len(p.Step.Starts)+len(p.Step.Starting) == 0 { // it only waits for old instances to end
-			ending = max(ending, p.Step.EndsWithin)
+			jobs = max(jobs, p.Step.JobsWithin)
 		}
 	}
-	if progress.Stalled(time.Now()) < Patience+ending {
+	if progress.Stalled(time.Now()) < Patience+max(jobs, overtime) {
 		return nil
 	}
 	var starting []*pb.Instance

@@ -52,8 +52,10 @@ type Step struct {
 	Unproven int
 	// How many old instances the leader is about to stop, because others have replaced them.
 	Finishing int
-	// EndsWithin is how much longer than usual the old instances may take to end.
-	EndsWithin time.Duration
+	// JobsWithin is how long old workers may take to finish their jobs.
+	JobsWithin time.Duration
+	// Overtime is how much longer than usual a process may take to exit. Its successor waits for that.
+	Overtime time.Duration
 	// OnTrial is set if a new command runs. It may still fail right after its start.
 	OnTrial bool
 	// A new instance that has failed. The other fields don't matter then.
@@ -67,7 +69,7 @@ func (s Step) Unready() int {
 
 // Reach returns what to do next to reach a goal. named are all known records with its name.
 func Reach(g Goal, named []*pb.Instance) Step {
-	s := Step{EndsWithin: EndsWithin(named)}
+	s := Step{JobsWithin: JobsWithin(named), Overtime: Overtime(named)}
 	var right, wrong []line
 	for _, l := range lines(named) {
 		switch {
@@ -112,12 +114,16 @@ func Reach(g Goal, named []*pb.Instance) Step {
 	return s
 }
 
-// EndsWithin returns how long the live instances among some may take to finish their jobs, or to exit
-// after the usual time.
-func EndsWithin(named []*pb.Instance) (longest time.Duration) {
+// JobsWithin returns how long the live instances among some may take to finish their jobs.
+func JobsWithin(named []*pb.Instance) time.Duration { return longestOf(named, fact.JobsWithin) }
+
+// Overtime returns the longest [fact.Overtime] of the live instances among some.
+func Overtime(named []*pb.Instance) time.Duration { return longestOf(named, fact.Overtime) }
+
+func longestOf(named []*pb.Instance, of func(*pb.InstanceSpec) time.Duration) (longest time.Duration) {
 	for _, i := range named {
 		if fact.Live(i.GetStatus()) {
-			longest = max(longest, fact.JobsWithin(i.GetSpec()), fact.Overtime(i.GetSpec()))
+			longest = max(longest, of(i.GetSpec()))
 		}
 	}
 	return longest
