@@ -234,7 +234,11 @@ func (r *reader) follow(i instruction, home string) error {
 		r.unprivileged = user != "root" && user != "0"
 	case "STOPSIGNAL":
 		r.stopSignal = words[0]
-	case "LABEL", "MAINTAINER", "SHELL":
+	case "SHELL":
+		if !slices.Contains([]string{"sh", "ash", "dash", "bash"}, path.Base(words[0])) {
+			r.notef("line %d: the commands after SHELL are read as those of bash, not of %.40q", i.line, words[0])
+		}
+	case "LABEL", "MAINTAINER":
 	default:
 		r.notef("line %d: %.40q is ignored", i.line, i.keyword)
 	}

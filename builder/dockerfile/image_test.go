@@ -86,6 +86,40 @@ func TestInstructionsMeanWhatTheyMeanToDocker(t *testing.T) {
 	}
 }
 
+// The list has all instructions of Docker's reference.
+func TestEachInstructionIsUsedHarmlessOrNamed(t *testing.T) {
+	const base, used, harmless, named = "FROM a\nARG V=1\nENV A=1\nCMD x\n", "used", "harmless", "named"
+	read := func(text string) (string, []string) {
+		image, err := Read(project(text+"\nENV B=$V", ""), "Dockerfile", compose.Service{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		notes := image.Notes
+		image.Notes = nil
+		return fmt.Sprint(describe(image), image.StopSignal, len(image.Steps)), notes
+	}
+	without, _ := read(base)
+	for line, want := range map[string]string{
+		"ADD a.yml /a": used, "ARG V=2": used, "CMD y": used, "COPY a.yml /a": used, "ENTRYPOINT y": used, "ENV A=2": used,
+		"EXPOSE 80": used, "FROM b\nCMD y": used, "HEALTHCHECK CMD curl localhost/up": used, "RUN make": used, "STOPSIGNAL 2": used,
+		"VOLUME /data": used, "WORKDIR /app": used,
+
+		"LABEL a=b": harmless, "MAINTAINER a": harmless, "USER node": harmless, `SHELL ["/bin/bash", "-ec"]`: harmless,
+
+		"ONBUILD RUN make": named, `SHELL ["pwsh", "-Command"]`: named,
+	} {
+		got := harmless
+		if with, notes := read(base + line); with != without {
+			got = used
+		} else if len(notes) > 0 {
+			got = named
+		}
+		if got != want {
+			t.Errorf("%s is %s, not %s", line, got, want)
+		}
+	}
+}
+
 const withScript = "FROM a\nCOPY run lib .env /usr/bin\nENTRYPOINT [\"run\"]\nCMD [\"b c\"]"
 
 var scripts = map[string]string{
