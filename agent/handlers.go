@@ -37,7 +37,7 @@ func newHandlers(a *Agent) *handlers {
 		memory: budget.New(a.engine.Memory(), a.memoryForRequests, a.engine.LimitIdle),
 	}
 	hs := a.guests.handlers
-	hs.overtime, hs.endOvertime = context.WithCancel(a.life)
+	hs.overtime, hs.endOvertime = context.WithCancel(a.life) //nolint:gosec // it ends with the agent
 	crowded := func() bool { return hs.memory.Used() > hs.memory.Total()/2 }
 	hs.objects = objects.NewHost(a.cfg.NodeID, a.cfg.Cluster, a.cfg.Clock, crowded)
 	context.AfterFunc(a.life, a.engine.Memory().OnShortage(hs.memory.Shrink))

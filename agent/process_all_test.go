@@ -271,7 +271,8 @@ func TestProcessGetsItsTimeToExit(t *testing.T) {
 		stops.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				p := nodeForProcesses(t).start(t, func(s *pb.InstanceSpec) { s.StopTimeout = durationpb.New(c.timeout) })
-				const saves = "!process.removeAllListeners('SIGTERM').on('SIGTERM', () => setTimeout(() => process.exit(console.log('saved')), %d))"
+				const saves = "!process.removeAllListeners('SIGTERM')" +
+					".on('SIGTERM', () => setTimeout(() => process.exit(console.log('saved')), %d))"
 				p.answers(fmt.Sprintf(saves, c.needed.Milliseconds()), "false")
 				i := p.find(p.id)
 				if c.ofNode > 0 {

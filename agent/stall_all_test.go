@@ -23,7 +23,8 @@ func TestStalledStartFailsEarlyIfThereIsAVersionToGoBackTo(t *testing.T) {
 		const later = (f) => setTimeout(f, %d), until = (status) => serve((q, r) => r.writeHead(ready ? 200 : status).end());
 		const calls = () => setInterval(() => db.exec('SELECT 1'), 1000);
 		// This timer falls behind each request, as a real one can if it keeps step with the checks.
-		let timer; const rarely = () => { db.exec('SELECT 1'); clearInterval(timer); timer = calls() };`, opensDatabase, (idleWithin + 3*time.Second).Milliseconds())
+		let timer; const rarely = () => { db.exec('SELECT 1'); clearInterval(timer); timer = calls() };`,
+		opensDatabase, (idleWithin + 3*time.Second).Milliseconds())
 	const sleeps = "later(() => serve(ok))"
 	var starts sync.WaitGroup // they only wait, so they needn't take turns as parallel tests do
 	for name, c := range map[string]struct {
@@ -41,7 +42,7 @@ func TestStalledStartFailsEarlyIfThereIsAVersionToGoBackTo(t *testing.T) {
 		},
 		"migrates first":     {source: "calls();" + sleeps},
 		"migrates meanwhile": {source: "calls(); until(500); later(() => ready = true)"},
-		"calls at checks":    {source: "serve((q, r) => { rarely(); r.writeHead(ready ? 200 : 500).end() }); later(() => ready = true)"},
+		"calls at checks":    {source: "serve((q, r) => r.writeHead(rarely() ?? ready ? 200 : 500).end()); later(() => ready = true)"},
 		"computes":           {source: "setInterval(() => { for (const t = Date.now(); Date.now() < t + 100;); }, 1000);" + sleeps},
 		"retries a service":  {source: "setInterval(() => fetch('http://billing.invalid/').catch(() => {}), 2000);" + sleeps},
 		"warms up":           {source: "until(503); later(() => ready = true)"},

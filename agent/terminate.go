@@ -79,8 +79,8 @@ func (p *process) terminate() {
 	p.awaitExit(signal, signaled)
 }
 
-// awaitExit kills a process that doesn't exit in time. A node that leaves grants more than the usual
-// time only while it has that time itself.
+// awaitExit kills a process that doesn't exit in time. A node that leaves grants more than the
+// usual time only while it has that time itself.
 func (p *process) awaitExit(signal string, signaled time.Time) {
 	within := fact.StopTimeoutOf(p.rec.Load().GetSpec())
 	select {
@@ -88,17 +88,17 @@ func (p *process) awaitExit(signal string, signaled time.Time) {
 		return
 	case <-time.After(time.Until(signaled.Add(min(within, fact.UsualStop)))):
 	}
-	why := fmt.Sprintf("it has not exited within %s after %s", within, signal)
+	why := fmt.Sprintf("the process was killed, because it has not exited within %s after %s", within, signal)
 	select {
 	case <-p.ended:
 		return
 	case <-time.After(time.Until(signaled.Add(within))):
 	case <-p.handlers.overtime.Done():
 		if within > fact.UsualStop {
-			why = "its node is shutting down, and has used up its --drain-timeout"
+			why = "the process was killed, because its node is shutting down, and has used up its --drain-timeout"
 		}
 	}
-	p.out.remark("the process was killed, because %s", why)
+	p.out.remark("%s", why)
 	p.kill(errClosed)
 }
 

@@ -141,8 +141,9 @@ func (t *releaseTrial) guestsFor(i *instance) *guests {
 	}
 	g.calls.record, g.calls.tracer, g.calls.find = ignore, nil, func(string) *instance { return i }
 	g.handlers = &handlers{
-		self: a.self, engine: a.engine, guests: g, life: a.life, record: ignore, objects: a.handlers.objects, overtime: a.handlers.overtime,
-		memory: budget.New(a.engine.Memory(), a.memoryForRequests, func(uint64) {}), // the node's own would end streams for it
+		self: a.self, engine: a.engine, guests: g, life: a.life, record: ignore, objects: a.handlers.objects,
+		overtime: a.handlers.overtime,
+		memory:   budget.New(a.engine.Memory(), a.memoryForRequests, func(uint64) {}), // the node's own would end streams for it
 	}
 	return g
 }

@@ -27,7 +27,7 @@ var commandGroups = []group{
 }
 
 var instanceFlagGroups = []group{
-	{"Instances", "name count process stop-signal stop-timeout project omit-dev env secret capability constraint objects attach instance-id"},
+	{"Instances", "name count process stop-* project omit-dev env secret capability constraint objects attach instance-id"},
 	{"HTTP", "http* start-timeout static* redirect header basic-auth rate-limit warm"},
 	{"Files", "files scratch volume* writable-files database early-commits"},
 	{"Schedules and jobs", "schedule queue on-message concurrency attempts"},

@@ -181,7 +181,8 @@ func TestLargeFrameworksOptimizeImages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			app := nodeProject(t, name, "")
 			app.env = append(app.env, "NEXT_TELEMETRY_DISABLED=1", "ASTRO_TELEMETRY_DISABLED=1")
-			app.run(`node -e "require('sharp')({create: {width: 2000, height: 1000, channels: 3, background: 'red'}}).toFile('public/wide.png')"`)
+			app.run(`node -e "require('sharp')({create: {width: 2000, height: 1000, channels: 3, background: 'red'}})
+				.toFile('public/wide.png')"`)
 			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, app.initAndDeploy("")+path, nil)
 			if err != nil {
 				t.Fatal(err)

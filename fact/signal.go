@@ -35,7 +35,11 @@ func StopSignalOf(s *pb.InstanceSpec) (name string, number uint32) {
 }
 
 // The times that a process may have to exit after its signal. The usual one is Docker's.
-const ShortestStop, UsualStop, LongestStop = time.Second, 10 * time.Second, 5 * time.Minute
+const (
+	ShortestStop = time.Second
+	UsualStop    = 10 * time.Second
+	LongestStop  = 5 * time.Minute
+)
 
 // StopTimeoutOf returns how long a process has to exit after its signal.
 func StopTimeoutOf(s *pb.InstanceSpec) time.Duration {

@@ -17,7 +17,8 @@ import (
 
 const sameHashes, replicated = "which computes the same hashes natively", "whose files are replicated databases"
 
-// ownVersions has the packages that the node provides as a whole; see also runtime/js/project/builtins.ts.
+// ownVersions has the packages that the node provides as a whole; see also
+// runtime/js/project/builtins.ts.
 var ownVersions = map[string]struct {
 	module, how string
 	isVersioned bool // the module is a function of the package's name, major and minor version

@@ -47,8 +47,8 @@ func runNode(t *testing.T, dir, input string, args ...string) string {
 	return string(output)
 }
 
-// judgeSharp lets a function write cases.json, runs the cases on a node, and returns how the results
-// differ from those of the real package.
+// judgeSharp lets a function write cases.json, runs the cases on a node, and returns how the
+// results differ from those of the real package.
 func judgeSharp(t *testing.T, writeCases func(dir string)) string {
 	t.Helper()
 	all := files{}
@@ -66,7 +66,9 @@ func judgeSharp(t *testing.T, writeCases func(dir string)) string {
 
 func TestDrawnPicturesAreAsInTheRealSharp(t *testing.T) {
 	t.Parallel()
-	differences := judgeSharp(t, func(dir string) { runNode(t, dir, "", "draw.js", fmt.Sprint(*sharpSeed), fmt.Sprint(*sharpCases)) })
+	differences := judgeSharp(t, func(dir string) {
+		runNode(t, dir, "", "draw.js", fmt.Sprint(*sharpSeed), fmt.Sprint(*sharpCases))
+	})
 	if differences != "" {
 		t.Errorf("with the seed %d:\n%s", *sharpSeed, differences)
 	}
@@ -74,7 +76,8 @@ func TestDrawnPicturesAreAsInTheRealSharp(t *testing.T) {
 
 // usesSharp prints what a program sees of each method, of files and of refusals.
 const usesSharp = `
-	const size = ({ info }) => info.format + info.width + 'x' + info.height, why = (error) => error.message.replace(/.* support /, 'no ');
+	const size = ({ info }) => info.format + info.width + 'x' + info.height;
+	const why = (error) => error.message.replace(/.* support /, 'no ');
 	const red = () => sharp({ create: { width: 60, height: 40, channels: 3, background: 'red' } });
 	async function main() {
 		const photo = await red().withMetadata({ orientation: 6 }).jpeg().toBuffer();

@@ -59,7 +59,7 @@ configs: {d: {file: d.json}, e: {content: text}}`},
 		},
 		"time to exit":   {files: sources{"compose.yaml": service + "    stop_grace_period: 1m30s"}, want: "stop-timeout: 1m30s"},
 		"no time":        {files: sources{"compose.yaml": service + "    stop_grace_period: 0s"}, want: "stop-timeout: 1s"},
-		"too much time":  {files: sources{"compose.yaml": service + "    stop_grace_period: 1h"}, want: "at most 5m0s … stop-timeout: 5m0s"},
+		"too much time":  {files: sources{"compose.yaml": service + "    stop_grace_period: 1h"}, want: "at most … stop-timeout: 5m"},
 		"another signal": {files: sources{"compose.yaml": service + "    stop_signal: SIGKILL"}, want: "the app gets SIGTERM"},
 		"invalid": {
 			files: sources{"compose.yaml": "services: ["}, want: "compose.yaml: yaml: line 2 … --service none ignores Compose. Nothing",

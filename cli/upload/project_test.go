@@ -77,7 +77,8 @@ func TestOmitDevLeavesOutWhatOnlyDevelopmentNeeds(t *testing.T) {
 		"node_modules/@a/tool": `{"dependencies": {"both": "1", "web": "1", "linked": "1", "fast": "1", "used": "1"}}`,
 		"node_modules/both":    "{}", "node_modules/fast": "{}", "node_modules/lint": "{}", "node_modules/pg": "{}",
 		"node_modules/unnamed": `{"dependencies": {"used": "1"}}`, "node_modules/used": "{}",
-		"node_modules/@next/swc-linux-x64-gnu": "{}", "node_modules/@img/sharp-libvips-linux-x64": "{}", "node_modules/@img/colour": "{}",
+		"node_modules/@next/swc-linux-x64-gnu": "{}", "node_modules/@img/sharp-libvips-linux-x64": "{}",
+		"node_modules/@img/other": "{}",
 	} {
 		writeTo(t, req, dir+"/package.json", manifest)
 	}

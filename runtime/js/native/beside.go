@@ -72,7 +72,8 @@ func (r *Run) Beside(work func(*Worker) (any, error)) Later {
 // Yield lets others compute, like [Guest.Yield]. It returns an error if the run is over.
 func (w *Worker) Yield() error { return w.turn.Yield(w.ctx) }
 
-// Take counts memory that the work is about to allocate. It waits while the node is short of memory.
+// Take counts memory that the work is about to allocate. It waits while the node is short of
+// memory.
 func (w *Worker) Take(bytes int) error {
 	if needed := int(w.held.Load()) + bytes; needed > w.limit {
 		return RangeError("this needs at least %d MiB of memory, but the limit is %d MiB: raise --memory", needed>>20+1, w.limit>>20)
@@ -96,9 +97,9 @@ func (w *Worker) Give(bytes int) {
 // unbroken limits the calls of [Worker.Unbroken] on the node.
 var unbroken = share.NewPool(share.Limits{Size: max(1, runtime.GOMAXPROCS(0)/2)})
 
-// Unbroken runs a library's function that can't yield, and that ends by itself within seconds. It must
-// not use the worker. Other guests get the worker's turn meanwhile. The end of the run waits for the
-// function, so that its memory and its time are never nobody's.
+// Unbroken runs a library's function that can't yield, and that ends by itself within seconds. It
+// must not use the worker. Other guests get the worker's turn meanwhile. The end of the run waits
+// for the function, so that its memory and its time are never nobody's.
 func (w *Worker) Unbroken(work func(context.Context)) error {
 	w.turn.Rest()
 	if !unbroken.Take(w.ctx, w.app, 1) {

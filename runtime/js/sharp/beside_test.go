@@ -54,7 +54,8 @@ func TestPictureKeepsToTheHardLimitOfItsGuest(t *testing.T) {
 
 func TestEncoderThatCantYieldCountsAsTheGuestsTime(t *testing.T) {
 	t.Parallel()
-	const source = `const input = { buffer: new Uint8Array(3e6).map((_, n) => n * n >> 9), rawWidth: 1000, rawHeight: 1000, rawChannels: 3 };
+	const source = `const input = { buffer: new Uint8Array(3e6).map((_, n) => n * n >> 9),
+			rawWidth: 1000, rawHeight: 1000, rawChannels: 3 };
 		const cpuOf = async (formatOut) => {
 			const began = process.cpuUsage();
 			await run({ input, formatOut, webpLossless: true, webpEffort: 4 });

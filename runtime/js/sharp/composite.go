@@ -14,8 +14,10 @@ type blend struct {
 	reachesAll bool
 }
 
-// blends has the modes of Porter and Duff, and of PDF, as libvips computes them. Its atop, dest-atop
-// and saturate differ from the standard if pixels are translucent.
+// blends has the modes of Porter and Duff, and of PDF, as libvips computes them. Its atop,
+// dest-atop and saturate differ from the standard if pixels are translucent.
+//
+//nolint:misspell // sharp has British names
 var blends = map[string]blend{
 	"clear":     {channel: func(_, _, _, _ float64) float64 { return 0 }, reachesAll: true},
 	"source":    {channel: func(o, _, _, _ float64) float64 { return o }, reachesAll: true},

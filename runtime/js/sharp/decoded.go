@@ -73,8 +73,8 @@ func fromPalette(m *image.Paletted) func(int, []byte) {
 	}
 }
 
-// toRGB has the factors of BT.601 for Y, and for Cb and Cr in red, green and blue, times 65536. WebP
-// uses only the levels from 16 to 235, which package image/color doesn't know.
+// toRGB has the factors of BT.601 for Y, and for Cb and Cr in red, green and blue, times 65536.
+// WebP uses only the levels from 16 to 235, which package image/color doesn't know.
 var toRGB = map[string]struct{ black, y, redCr, greenCb, greenCr, blueCb int32 }{
 	"jpeg": {0, 65536, 91881, 22554, 46802, 116130},
 	"webp": {16, 76309, 104597, 25675, 53279, 132201},

@@ -132,8 +132,8 @@ func writeColumn(to []byte, stride int, sums [][2]uint64) {
 	}
 }
 
-// blur applies a Gaussian filter, which ends where it falls below least. A sigma of -1 takes the mean
-// of 3 by 3 pixels.
+// blur applies a Gaussian filter, which ends where it falls below least. A sigma of -1 takes the
+// mean of 3 by 3 pixels.
 func (p *picture) blur(sigma, least float64, isExact bool) {
 	const mostSigma, steps = 1000, 20
 	weights := []float64{1, 1} // by distance

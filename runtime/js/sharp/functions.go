@@ -10,16 +10,16 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
-// Functions are declared in index.ts. Each takes [options] as JSON, the contents of the input and of the
-// overlays, and each overlay as JSON.
+// Functions are declared in index.ts. Each takes [options] as JSON, the contents of the input and
+// of the overlays, and each overlay as JSON.
 var Functions = native.Functions{
 	"sharpMetadata": metadata,
 	"sharpPipeline": beside(runPipeline),
 	"sharpStats":    beside(stats),
 }
 
-// metadata returns the header as JSON, its EXIF, ICC, XMP and IPTC data, and the keyword and the text
-// of each comment.
+// metadata returns the header as JSON, its EXIF, ICC, XMP and IPTC data, and the keyword and the
+// text of each comment.
 func metadata(c *native.Call) (_ any, err error) {
 	defer catch(&err)
 	h := readOptions(c, func(content []byte) []byte { return content }).Input.readHeader(c.Yield)

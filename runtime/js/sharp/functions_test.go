@@ -43,8 +43,9 @@ func (a aloneTurn) Yield(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// call runs a function with the defaults of sharp, which the members of an object in JSON replace. Further
-// contents are overlays with the same members. It also returns the most bytes that were counted.
+// call runs a function with the defaults of sharp, which the members of an object in JSON replace.
+// Further contents are overlays with the same members. It also returns the most bytes that were
+// counted.
 func call(t testing.TB, function, members string, limit int, contents ...[]byte) (result any, counted int, err error) {
 	t.Helper()
 	const defaults = `{"topOffsetPre": -1, "topOffsetPost": -1, "ensureAlpha": -1, "colourspace": "srgb", "formatOut": "input",
@@ -158,7 +159,7 @@ func TestSmallFileWithAHugePictureIsRefusedBeforeItIsDecoded(t *testing.T) {
 	binary.LittleEndian.PutUint32(asWebP[26:], side<<16|side)
 	binary.LittleEndian.PutUint32(asGIF[6:], side<<16|side)
 	for _, bomb := range [][]byte{asJPEG, asPNG, asWebP, asGIF} {
-		for input, want := range map[string]string{`{}`: "but the limit is 256 MiB", `{"limitInputPixels": 1e8}`: "exceeds pixel limit"} {
+		for input, want := range map[string]string{`{}`: "limit is 256 MiB", `{"limitInputPixels": 1e8}`: "exceeds pixel limit"} {
 			var err error
 			allocated := allocatedBy(func() {
 				_, _, err = call(t, "sharpPipeline", `"formatOut": "png", "width": 9, "input": `+input, 256<<20, bomb)
@@ -271,8 +272,8 @@ func FuzzPictures(f *testing.F) {
 	})
 }
 
-// A JPEG carries its profile uncompressed and without a checksum, but a whole file has too many other
-// bytes for the fuzzer.
+// A JPEG carries its profile uncompressed and without a checksum, but a whole file has too many
+// other bytes for the fuzzer.
 func FuzzProfiles(f *testing.F) {
 	wider := bytes.Clone(icc.Srgb_xyz_profile_data)
 	wider[bytes.Index(wider[200:], []byte("XYZ "))+200+10]++

@@ -85,7 +85,8 @@ func (p *picture) between(x, y float64, outside pixel) pixel {
 	return pixel{byte(sum[0] + 0.5), byte(sum[1] + 0.5), byte(sum[2] + 0.5), byte(sum[3] + 0.5)}
 }
 
-// admit returns a background as a pixel of the picture, which gets an alpha channel if it needs one.
+// admit returns a background as a pixel of the picture, which gets an alpha channel if it needs
+// one.
 func (p *picture) admit(background color) pixel {
 	if p.isGrey {
 		grey := 0.2126*background[0] + 0.7152*background[1] + 0.0722*background[2]
@@ -117,7 +118,8 @@ var edges = map[string]func(at, length int) int{
 
 func wrap(at, length int) int { return (at%length + length) % length }
 
-// embed puts the picture on a larger one. The rest gets a background, or is filled by one of [edges].
+// embed puts the picture on a larger one. The rest gets a background, or is filled by one of
+// [edges].
 func (p *picture) embed(at, size image.Point, with string, background color) {
 	edge := edges[with]
 	if edge != nil {

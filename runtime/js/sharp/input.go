@@ -140,7 +140,8 @@ func spaceOf(channels int, depth string) string {
 	return "srgb"
 }
 
-// load returns the pixels. A JPEG may shrink by 2, 4 or 8 meanwhile, which saves most of the memory.
+// load returns the pixels. A JPEG may shrink by 2, 4 or 8 meanwhile, which saves most of the
+// memory.
 func (in *input) load(j *job, h *header, shrink int) *picture {
 	switch {
 	case h.Space == "cmyk":

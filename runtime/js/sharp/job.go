@@ -34,8 +34,8 @@ func (j *job) take(bytes int) (give func()) {
 // fewPixels is how many pixels the slowest codec does in about 30 ms.
 const fewPixels = 50_000
 
-// unbroken runs a library's function that can't yield. If it is brief, it keeps the job's turn, and so
-// needn't wait for the large pictures of other apps.
+// unbroken runs a library's function that can't yield. If it is brief, it keeps the job's turn, and
+// so needn't wait for the large pictures of other apps.
 func (j *job) unbroken(isBrief bool, work func(pause func() error)) {
 	if isBrief {
 		work(func() error { return nil })
@@ -45,8 +45,10 @@ func (j *job) unbroken(isBrief bool, work func(pause func() error)) {
 	j.yield()
 }
 
+type decoder = func(io.Reader) (image.Image, error)
+
 // decodeUnbroken runs a decoder that computes long between two reads.
-func (j *job) decodeUnbroken(isBrief bool, decode func(io.Reader) (image.Image, error), content []byte) (m image.Image, err error) {
+func (j *job) decodeUnbroken(isBrief bool, decode decoder, content []byte) (m image.Image, err error) {
 	j.unbroken(isBrief, func(pause func() error) { m, err = decode(&pausing{content, pause}) })
 	return m, err
 }

@@ -30,7 +30,8 @@ const (
 )
 
 const (
-	// mostScans limits the passes of a progressive file, each of which visits all pixels. Encoders write about 10.
+	// mostScans limits the passes of a progressive file, each of which visits all pixels. Encoders
+	// write about 10.
 	mostScans = 100
 	// adobeTransform is the place of the byte that says whether the channels are YCbCr.
 	adobeTransform = 11

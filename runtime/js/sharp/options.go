@@ -3,7 +3,8 @@ package sharp
 import "encoding/json"
 
 // options are those of sharp, under its names. options.ts lists them, and fills in what older
-// versions call differently. Numbers have 32 bits, so that no sum or product of two overflows an int.
+// versions call differently. Numbers have 32 bits, so that no sum or product of two overflows an
+// int.
 type options struct {
 	Input input
 

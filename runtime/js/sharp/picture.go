@@ -103,7 +103,8 @@ func (p *picture) samples() []byte {
 	return all
 }
 
-// widen fills a row from samples with 1 to 4 channels. Each sample has size bytes, the highest first.
+// widen fills a row from samples with 1 to 4 channels. Each sample has size bytes, the highest
+// first.
 func widen(row, samples []byte, channels, size int) {
 	if channels == 4 && size == 1 {
 		copy(row, samples)

@@ -129,7 +129,8 @@ func (l *pipeline) load(j *job) {
 	}
 }
 
-// loadShrunk shrinks as the decoders of libvips do. The size in between decides how the last one is rounded.
+// loadShrunk shrinks as the decoders of libvips do. The size in between decides how the last one is
+// rounded.
 func (l *pipeline) loadShrunk(j *job) {
 	h := l.header
 	shrink := min(l.shrinkFor(h.Width, h.Height, l.pending.swapsSides()))

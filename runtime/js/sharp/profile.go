@@ -16,8 +16,8 @@ const (
 	mostPoints = 4096
 )
 
-// applyProfile converts the colors to sRGB. Like sharp, it ignores a profile that is damaged, or that
-// is for other channels.
+// applyProfile converts the colors to sRGB. Like sharp, it ignores a profile that is damaged, or
+// that is for other channels.
 func (p *picture) applyProfile(data []byte) {
 	if len(data) > largestProfile || longestCurve(data, p.job.yield) > mostPoints {
 		refuse("ICC profiles of more than 4 MiB, or with curves of more than 4096 points: set the option ignoreIcc")
@@ -30,8 +30,8 @@ func (p *picture) applyProfile(data []byte) {
 	}
 }
 
-// longestCurve returns the most points that anything in a profile claims which begins like a curve, or
-// like a table with curves.
+// longestCurve returns the most points that anything in a profile claims which begins like a curve,
+// or like a table with curves.
 func longestCurve(profile []byte, yield func()) (points int) {
 	for at := 0; at+12 <= len(profile); at++ {
 		if at%(1<<16) == 0 {

@@ -36,8 +36,8 @@ func lanczos(lobes float64) func(float64) float64 {
 	}
 }
 
-// shrinkFor returns by how much a picture shrinks in each direction to fit the options. Factors below
-// 1 enlarge it.
+// shrinkFor returns by how much a picture shrinks in each direction to fit the options. Factors
+// below 1 enlarge it.
 func (o *options) shrinkFor(width, height int, isTurned bool) (across, down float64) {
 	toWidth, toHeight := float64(o.Width), float64(o.Height)
 	if isTurned {
@@ -140,8 +140,8 @@ func (k kernel) enlarging(length int, scale float64) *filter {
 	return &filter{count, func(at int, add func(int, float64)) { k.around(float64(at)/scale-0.5, 1, add) }}
 }
 
-// averaging returns the filter with which libwebp shrinks a picture: each new pixel is the mean of the
-// area that it covers.
+// averaging returns the filter with which libwebp shrinks a picture: each new pixel is the mean of
+// the area that it covers.
 func averaging(length, count int) *filter {
 	shrink := float64(length) / float64(count)
 	return &filter{count, func(at int, add func(int, float64)) {

@@ -156,7 +156,9 @@ func encodeWebP(p *picture, o *options, kept attachments) []byte {
 		refuse(fmt.Sprintf("writing such a WebP with more than %d megapixels", megapixels))
 	}
 	p.job.take(bytesPerPixel * (p.width + 16) * (p.height + 16))
-	file := p.job.encodeUnbroken(p.width*p.height <= fewPixels, func(to io.Writer) error { return vpx.Encode(to, p.image(), settings) })
+	file := p.job.encodeUnbroken(p.width*p.height <= fewPixels, func(to io.Writer) error {
+		return vpx.Encode(to, p.image(), settings)
+	})
 	if kept.icc == nil && kept.exif == nil && kept.xmp == nil {
 		return file
 	}
