@@ -27,3 +27,15 @@ func TestProcessWithAVolumeHasOneCopy(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// A spec takes 0 for the usual ten seconds.
+func TestStopTimeoutOfZeroIsRefused(t *testing.T) {
+	app := &cli.App{Flags: Flags(), Action: func(c *cli.Context) error {
+		_, err := ForRun(c)
+		return err
+	}}
+	err := app.Run([]string{"run", "--process", "--stop-timeout", "0s", "shop.wasm"})
+	if err == nil || !strings.Contains(err.Error(), "want 1s to 5m") {
+		t.Errorf("got %v", err)
+	}
+}

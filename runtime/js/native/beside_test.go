@@ -29,6 +29,22 @@ func TestGuestEndsAfterItsEncoderAndPaysForIt(t *testing.T) {
 	})
 }
 
+func TestWorkerSharesTheLimitWithWhatTheRunHolds(t *testing.T) {
+	run := &Run{Guest: &countingTurn{}, MemoryLimit: 100}
+	if err := run.Hold(30); err != nil {
+		t.Fatal(err)
+	}
+	_, err := run.Beside(func(w *Worker) (any, error) {
+		if err := w.Take(70); err != nil {
+			t.Error(err)
+		}
+		return nil, w.Take(1)
+	})(t.Context())
+	if e, ok := errors.AsType[*Error](err); !ok || e.Name != "RangeError" {
+		t.Errorf("got %v", err)
+	}
+}
+
 type countingTurn struct {
 	Guest
 

@@ -188,6 +188,23 @@ func TestFilesThatWouldTakeLongAreRefused(t *testing.T) {
 	}
 }
 
+func TestDamagedFilesAreRefused(t *testing.T) {
+	t.Parallel()
+	pixels, input := noise(9, 3)
+	asJPEG, asPNG := convert(t, input+","+outputs[0], pixels), convert(t, input+","+outputs[2], pixels)
+	frameOf := func(side byte) []byte { return webpChunk("ANMF", []byte{6: side - 1, 9: side - 1, 15: 0}) }
+	for want, content := range map[string][]byte{
+		"corrupt image data":          asJPEG[:len(asJPEG)-20],
+		"doesn't begin with its size": slices.Insert(asPNG, pngSignature, chunksFor(attachments{density: 72})...),
+		"is larger than the picture":  webpFile(0, image.Pt(9, 9), frameOf(10)),
+		"more than 100000 frames":     webpFile(0, image.Pt(9, 9), bytes.Repeat(frameOf(9), mostFrames+1)),
+	} {
+		if _, _, err := call(t, "sharpPipeline", `"formatOut": "raw"`, 1<<30, content); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
 // A PNG of 4 KB with a long curve that isn't monotonic once held a core for 20 minutes.
 func TestProfileWithALongCurveIsRefused(t *testing.T) {
 	t.Parallel()

@@ -90,7 +90,7 @@ func (k kernel) reducing(length int, scale float64) *filter {
 	count := max(int(float64(length)/shrink+0.5), 1)
 	box := max(length/count/2, 1)
 	if k.weight == nil {
-		return nearest(length/box, count, shrink/float64(box), box)
+		return nearest(length/box, 1/(scale*float64(box)), box)
 	}
 	excess, rest := (float64(count)*shrink-float64(length))/float64(box), shrink/float64(box)
 	lastBox := (length - 1) / box
@@ -111,8 +111,10 @@ func (k kernel) reducing(length int, scale float64) *filter {
 	}}
 }
 
-// nearest picks from the first pixels of some boxes.
-func nearest(boxes, count int, shrink float64, box int) *filter {
+// nearest picks from the first pixels of some boxes. The pixels after the last whole box are lost,
+// also for the size.
+func nearest(boxes int, shrink float64, box int) *filter {
+	count := max(int(float64(boxes)/shrink+0.5), 1)
 	excess := float64(count)*shrink - float64(boxes)
 	return &filter{count, func(at int, add func(int, float64)) {
 		add(min(int((float64(at)+0.5)*shrink-excess/2), boxes-1)*box, 1)

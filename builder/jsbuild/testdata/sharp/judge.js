@@ -39,7 +39,8 @@ function judgeStats(got, want) {
 async function judgeFile(one, got, want, share) {
   const headers = await Promise.all([got, want].map((file) => sharp(file).metadata()));
   for (const header of headers) Object.assign(header, { hasEXIF: !!header.exif });
-  const names = ['format', 'width', 'height', 'channels', 'orientation', 'hasProfile', 'hasEXIF', 'isProgressive', 'chromaSubsampling'];
+  const names = ['format', 'width', 'height', 'channels', 'orientation', 'hasEXIF', 'isProgressive', 'chromaSubsampling'];
+  if (!has(one, 'toColourspace')) names.push('hasProfile'); // libvips may keep a profile for colors with grey pixels
   const exact = Buffer.from((await run({ ...one, output: ['png'] })).data, 'base64');
   const decode = (file) => (one.output[0] === 'jpeg' ? sharp(file).flatten() : sharp(file)).ensureAlpha().raw().toBuffer();
   const [ours, real, pixels] = await Promise.all([got, want, exact].map(decode));
