@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -51,7 +52,6 @@ func stepClock(t T, pid int, by time.Duration) error {
 	if err != nil {
 		return err
 	}
-	length := uint64(len(code)) // check threads against the whole original function
 	if by != 0 {
 		stub, err := steppedClock(by)
 		if err != nil {
@@ -66,8 +66,8 @@ func stepClock(t T, pid int, by time.Duration) error {
 	if err != nil {
 		return err
 	}
-	from := target.at + start
-	return whileStopped(t, pid, from, from+length, func() error {
+	from := target.at + start // the function calls others, so no thread may be anywhere in the vDSO
+	return whileStopped(t, pid, target.at, target.at+uint64(len(target.image)), func() error {
 		memory, err := os.OpenFile(procFile(pid, "mem"), os.O_WRONLY, 0)
 		if err != nil {
 			return err
@@ -157,7 +157,10 @@ func whileStopped(t T, pid int, from, to uint64, do func() error) error {
 		if done = syscall.Kill(pid, syscall.SIGSTOP); errors.Is(done, syscall.ESRCH) {
 			return nil // it has exited
 		}
-		err := Poll(time.Second, func() error { return stoppedOutside(pid, from, to) })
+		err := Poll(time.Second, func() error { return allStopped(pid) })
+		if err == nil {
+			err = allOutside(pid, from, to)
+		}
 		if err == nil {
 			done = do()
 		}
@@ -169,17 +172,27 @@ func whileStopped(t T, pid int, from, to uint64, do func() error) error {
 	return done
 }
 
-// stoppedOutside returns an error unless all threads of a process are stopped outside of the given
-// code.
-func stoppedOutside(pid int, from, to uint64) error {
+func allStopped(pid int) error {
+	all, err := ofThreads(pid, "status")
+	if err == nil && slices.ContainsFunc(all, func(status string) bool { return !isStopped(status) }) {
+		return fmt.Errorf("a thread of process %d is running", pid)
+	}
+	return err
+}
+
+// inSignalHandler is in the status of a thread that runs a handler of Go, which blocks all signals.
+// Where it was interrupted can't be seen.
+const inSignalHandler = "\nSigBlk:\tfffffffffffbfeff"
+
+// allOutside returns an error if a thread of a stopped process is in the given code, or may return
+// into it.
+func allOutside(pid int, from, to uint64) error {
 	all, err := ofThreads(pid, "status")
 	if err != nil {
 		return err
 	}
-	for _, status := range all {
-		if !isStopped(status) {
-			return fmt.Errorf("a thread of process %d is running", pid)
-		}
+	if slices.ContainsFunc(all, func(status string) bool { return strings.Contains(status, inSignalHandler) }) {
+		return fmt.Errorf("a thread of process %d handles a signal", pid)
 	}
 	calls, err := ofThreads(pid, "syscall")
 	if err != nil {
