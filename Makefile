@@ -219,7 +219,7 @@ bin/.testtimes: scripts/testtimes/main.go
 # `make lint` includes go vet, so the tests don't: that saves a first run from analyzing all dependencies. Compilers are
 # faster with more memory. The time limit is for tests that hang: compiling the guests of ./runtime takes two minutes of
 # CPU time, and many times as long on a slow, busy machine.
-TESTS = $(GO_TEST) -vet=off -timeout 30m -toolexec '$(TOOL_ENV) GOGC=400' -tags '$(TEST_TAGS)'
+TESTS = $(GO_TEST) -vet=off -timeout 60m -toolexec '$(TOOL_ENV) GOGC=400' -tags '$(TEST_TAGS)'
 
 # Where many packages run, compilers and linkers yield to the tests. So the next package starts only when a core is free.
 TOOL_ENV = env
