@@ -56,7 +56,8 @@ func OnTerminal(t T, columns, rows int, cmd *exec.Cmd) *Terminal {
 		x.code = cmd.ProcessState.ExitCode()
 	}()
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have exited
+		// Under nohup, a shell's children outlast the hangup, and keep the terminal open.
+		_ = unix.Kill(-cmd.Process.Pid, unix.SIGKILL) // they may have exited
 		<-x.exited
 		if pipe, ok := x.screen.InputPipe().(io.Closer); ok {
 			_ = pipe.Close()
