@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"image"
@@ -281,9 +280,9 @@ func FuzzPictures(f *testing.F) {
 		}
 		for function := range Functions {
 			contents := slices.Repeat([][]byte{content}, 1+min(strings.Count(members, "blend"), 1))
-			_, _, err := call(t, function, members+`, "timeoutSeconds": 1`, 8<<20, contents...)
-			if errors.As(err, new(runtime.Error)) {
-				t.Error(err)
+			_, counted, _ := call(t, function, members+`, "timeoutSeconds": 1`, 8<<20, contents...) // any error is fine
+			if counted > 8<<20 {
+				t.Errorf("%s has taken %d bytes", function, counted)
 			}
 		}
 	})

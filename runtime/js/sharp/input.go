@@ -165,7 +165,7 @@ func (in *input) load(j *job, h *header, shrink int) *picture {
 	return p
 }
 
-// fill sets the pixels of an input that is no file.
+// fill sets the pixels of a raw or created input.
 func (in *input) fill(p *picture, channels int) {
 	if in.RawChannels == 0 {
 		background := in.CreateBackground.pixel()

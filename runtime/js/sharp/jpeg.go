@@ -33,7 +33,7 @@ const (
 	// mostScans limits the passes of a progressive file, each of which visits all pixels. Encoders
 	// write about 10.
 	mostScans = 100
-	// adobeTransform is the place of the byte that says whether the channels are YCbCr.
+	// adobeTransform is the offset of a byte in Adobe's segment, which is 0 for RGB.
 	adobeTransform = 11
 	// longestSegment is in bytes.
 	longestSegment = 65533
@@ -122,7 +122,8 @@ func (h *header) readJPEGFrame(marker byte, data []byte) {
 	if h.Channels == 3 && luma == 0x22 && components[4] == 0x11 && components[7] == 0x11 {
 		samples /= 2
 	}
-	if h.decoderBytes = samples; h.IsProgressive {
+	h.decoderBytes = samples
+	if h.IsProgressive {
 		h.decoderBytes += 4 * samples
 	}
 }
@@ -146,10 +147,12 @@ func (h *header) readJPEGMetadata(marker byte, data []byte) {
 }
 
 func (h *header) setDensity(dots float64, perCentimeter bool) {
-	if h.ResolutionUnit = "inch"; perCentimeter {
+	h.ResolutionUnit = "inch"
+	if perCentimeter {
 		h.ResolutionUnit, dots = "cm", dots*2.54
 	}
-	if h.Density = int(math.Round(dots)); dots <= 25.4 { // libvips has one pixel per millimeter for "unknown"
+	h.Density = int(math.Round(dots))
+	if dots <= 25.4 { // libvips has one pixel per millimeter for "unknown"
 		h.Density = 0
 	}
 }

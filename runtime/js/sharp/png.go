@@ -35,7 +35,7 @@ func readPNGHeader(h *header, content []byte, yield func()) error {
 	h.Width, h.Height, h.BitsPerSample, h.Density = config.Width, config.Height, bits, usualDensity
 	h.IsPalette, h.IsProgressive = colorType == 3, content[28] != 0
 	h.Channels = map[byte]int{0: 1, 2: 3, 3: 3, 4: 2, 6: 4}[colorType]
-	if h.Depth = "uchar"; bits == 16 {
+	if bits == 16 {
 		h.Depth = "ushort"
 	}
 	texts := &inflater{left: mostInflated, yield: yield}
