@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -123,17 +124,18 @@ func TestCompactionIsRepeatedAfterAFailedDirectorySync(t *testing.T) {
 	cfg := Config{Dir: disk.Dir, CompactAbove: 1, Retry: time.Millisecond}
 	j, _, stop := start(t, cfg)
 	wait(t, j.Put(record("a", 0, 0)))
-	failed := false
+	// The sync fails until a ticket has reported it. A retry that succeeds first would hide the error.
+	var reported atomic.Bool
 	disk.BeforeSync(func(path string) error {
-		if path == cfg.Dir && !failed {
-			failed = true
+		if path == cfg.Dir && !reported.Load() {
 			return syscall.EIO
 		}
 		return nil
 	})
-	uncertain := 0
 	for n := range uint64(20) {
-		for ticket := j.Put(record("a", 0, n)); ticket.Wait(t.Context()) != nil; uncertain++ {
+		ticket := j.Put(record("a", 0, n))
+		for ticket.Wait(t.Context()) != nil {
+			reported.Store(true)
 			time.Sleep(time.Millisecond)
 		}
 		data, err := os.ReadFile(filepath.Join(cfg.Dir, fileName))
@@ -144,7 +146,7 @@ func TestCompactionIsRepeatedAfterAFailedDirectorySync(t *testing.T) {
 			t.Fatalf("the file has revision %d and not %d, %v", c.records["a"].GetRevision(), n, err)
 		}
 	}
-	if uncertain == 0 {
+	if !reported.Load() {
 		t.Fatal("no compaction failed")
 	}
 	stop()
