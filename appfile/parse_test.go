@@ -3,7 +3,6 @@ package appfile
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -120,19 +119,6 @@ func TestMistakesHaveAPlaceAndAdvice(t *testing.T) {
 	}
 }
 
-const envFile = "\ufeff# note\r\nexport A = b c # note\r\n\r\nB=\nC=pa$s#x\nD=\"a\\n\\\"b\" # note\nE='x\n\\n'\nF= # note\nG=#fff"
-
-func TestEnvFiles(t *testing.T) {
-	want := map[string]string{"A": "b c", "B": "", "C": "pa$s#x", "D": "a\n\"b", "E": "x\n\\n", "F": "", "G": "#fff"}
-	if got, err := ParseEnv("f", []byte(envFile)); err != nil || !maps.Equal(got, want) {
-		t.Errorf("got %q, %v", got, err)
-	}
-	_, err := ParseEnv("f", []byte(envFile+"\nKEY=\"hunter2"))
-	if got := fmt.Sprint(err); !strings.HasPrefix(got, "f:11:1") || strings.Contains(got, "hunter2") {
-		t.Errorf("an open quote: %s", got)
-	}
-}
-
 func FuzzParse(f *testing.F) {
 	for line := range settings {
 		f.Add([]byte(head + line))
@@ -140,7 +126,6 @@ func FuzzParse(f *testing.F) {
 	for _, m := range mistakes[:len(mistakes)-1] { // the last one is slow
 		f.Add([]byte(m.text))
 	}
-	f.Add([]byte(envFile))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		file, err := Parse("f", text, options)
 		if err == nil && (file.App == "" || len(file.Components) == 0) {

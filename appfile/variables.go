@@ -6,8 +6,6 @@ import (
 	"regexp"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 // maxNesting limits how deeply defaults contain other variables.
@@ -89,35 +87,4 @@ func valueOf(reference string, lookup func(string) (string, bool), depth int) (s
 	}
 	return "", fmt.Errorf("the variable %s is not set; set it, give it a default with ${%[1]s:-VALUE}, "+
 		"or write $$ for a dollar sign", name)
-}
-
-var (
-	// assignment matches a variable of an env file. Its value has double quotes, single quotes or
-	// none.
-	assignment = regexp.MustCompile(`^[ \t]*(?:export[ \t]+)?([A-Za-z_][\w.-]*)[ \t]*=` +
-		`(?:[ \t]*(?:"((?s:[^"\\]|\\.)*)"|'([^']*)'|([^"'\s].*?)))??(?:[ \t]+#.*)?[ \t]*(?:\n|$)`)
-	escapes = strings.NewReplacer(`\n`, "\n", `\r`, "\r", `\t`, "\t", `\"`, `"`, `\$`, `$`, `\\`, `\`)
-)
-
-// ParseEnv reads a file with lines of the form KEY=VALUE. Values often are passwords, so dollar
-// signs stay as they are, and errors don't quote the file. The error is of the type [Problems].
-func ParseEnv(name string, raw []byte) (map[string]string, error) {
-	variables, text := map[string]string{}, textfile.Lines(raw)
-	if err := checkEncoding(name, text); err != nil {
-		return nil, err
-	}
-	for number := 1; text != ""; {
-		line, rest, _ := strings.Cut(text, "\n")
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			text, number = rest, number+1
-			continue
-		}
-		m := assignment.FindStringSubmatch(text)
-		if m == nil {
-			return nil, Problems{{Place{name, number, 1}, `write KEY=VALUE, KEY="VALUE" or a # comment`}}
-		}
-		variables[m[1]] = escapes.Replace(m[2]) + m[3] + m[4]
-		text, number = text[len(m[0]):], number+strings.Count(m[0], "\n")
-	}
-	return variables, nil
 }

@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 	"pgregory.net/rapid"
 
-	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
+	"github.com/wasmatrix/wasmatrix/appfile"
 )
 
 var (
@@ -112,7 +112,7 @@ func variablesOfApp(t *rapid.T, dir string) map[string]string {
 			Secrets []string `yaml:"app-secrets"`
 		}
 	}
-	values, _, err := wrangler.ParseDotEnv(ComposeEnvFile, private)
+	values, _, err := appfile.ScanEnv(ComposeEnvFile, private)
 	if invalid := yaml.Unmarshal(text, &app); err != nil || invalid != nil {
 		t.Fatal(err, invalid)
 	}

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
+	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
@@ -127,7 +127,7 @@ func (p *project) readEnvFiles(names []string) (map[string]string, error) {
 		if err != nil {
 			return nil, invalid("read the app's variables: %s; provide that file, and run init again", err)
 		}
-		some, _, err := wrangler.ParseDotEnv(name, text) // the deploy names skipped lines
+		some, _, err := appfile.ScanEnv(name, text) // the deploy names skipped lines
 		if err != nil {
 			return nil, err
 		}

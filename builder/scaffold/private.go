@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
+	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
@@ -153,7 +153,7 @@ func (p *project) writePrivateValues(made *creation, values map[string]string) e
 func dotEnvLine(name, value string) (line string, ok bool) {
 	for _, quoted := range []string{"'" + value + "'", "`" + value + "`", `"` + strings.ReplaceAll(value, "\r", `\r`) + `"`} {
 		line = name + "=" + quoted + "\n"
-		read, skipped, err := wrangler.ParseDotEnv(name, []byte(line+"NEXT='a'\n"))
+		read, skipped, err := appfile.ScanEnv(name, []byte(line+"NEXT='a'\n"))
 		if err == nil && len(skipped) == 0 && len(read) == 2 && read[name] == value {
 			return line, true
 		}

@@ -19,10 +19,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 )
 
-// hasAppSecrets matches an app file with that setting. The setting decides the syntax of
-// --env-file, whose variables are needed before the app file can be parsed.
-var hasAppSecrets = regexp.MustCompile(`(?m)(^|^[^#\n]*[{,])\s*["']?app-secrets["']?\s*:`)
-
 // notForProduction matches the env files of tests and development, and old copies.
 var notForProduction = regexp.MustCompile(`(^|[/._-])(tests?|fixtures|examples|dev|development|bak|backup|old)($|[/._-])|~$`)
 
@@ -52,7 +48,7 @@ func (a *Source) declareAppSecrets(c *cli.Context, unusedSet map[string]string) 
 	given := map[string]string{}
 	if len(places) > 0 && c.Command.Name == "dev" && !c.IsSet("env-file") {
 		a.Inputs = append(a.Inputs, a.Local(".env"))
-		if given, err = parseEnvFiles(existing(a.dir, ".env"), a.checked(parseDotEnv)); err != nil {
+		if given, err = a.readEnvFiles(existing(a.dir, ".env")); err != nil {
 			return err
 		}
 	}

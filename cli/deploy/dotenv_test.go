@@ -8,6 +8,8 @@ import (
 	"testing/fstest"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/appfile"
 )
 
 func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
@@ -38,6 +40,9 @@ func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
 		{"app-secrets: PIN, env: {PIN: a}", "deploy", "PIN is also in env or secret"},
 		{"app-secrets: PIN", "deploy --env-file sealed", "dotenvx has encrypted the value of PIN;"},
 		{"app-secrets: PIN", "deploy --env-file sealed --set PIN=3", `shop.PIN="3"`},
+		{`env: {PIN: "${PIN}"}`, "deploy --env-file cut", "cut: a # ends the value of PIN"},
+		{`env: {PIN: "${PIN}"}`, "deploy --env-file linked", "[]"},
+		{`env: {PIN: "${PIN}"}`, "deploy --env-file .env", "[]"},
 		{"app-secrets: PIN=1", "deploy", "takes only names"},
 	} {
 		t.Run(tc.settings+" "+tc.command, func(t *testing.T) {
@@ -45,8 +50,8 @@ func TestVariablesOfDotEnvArriveOrAreNamed(t *testing.T) {
 			if err := os.CopyFS(".", fstest.MapFS{
 				".env": {Data: []byte("PIN=`1 2`# as in dotenv\nEMPTY=\n")}, "other": {Data: []byte("KEY=1")},
 				"server/a.env": {Data: []byte("DB=1")}, ".env.example": {Data: []byte("A=1")}, "node_modules/.env": {Data: []byte("A=1")},
-				"sealed": {Data: []byte(`PIN="encrypted:BMade/Up+=="`)},
-				"torn":   {Data: []byte("PIN=first\nsecond line")}, "linked": {Data: []byte("PIN=${OTHER}")},
+				"sealed": {Data: []byte(`PIN="encrypted:BMade/Up+=="`)}, "cut": {Data: []byte("PIN=#fff")},
+				"torn": {Data: []byte("PIN=first\nsecond line")}, "linked": {Data: []byte("PIN=${OTHER}")},
 				"a.yaml": {Data: []byte("{app: shop, components: {web: {module: m.js, " + tc.settings + "}}}")},
 			}); err != nil {
 				t.Fatal(err)
@@ -83,9 +88,11 @@ func TestValuesThatOtherToolsWouldReplaceAreNoSecrets(t *testing.T) {
 		"A=${B}": "seems to refer", "A=x$HOME/y": "seems to refer", `A="${b:-1}"`: "seems to refer", "A=$(cat key)": "seems to refer",
 		"A='${other}'": "refers to another", "A=$other": "refers to another", "A=a#b": "a # ends", "export A = a#b": "a # ends",
 		"A=#b": "a # ends", "A='${B}'": "", "A=pa$word": "", "A=$2b$10$abc": "", "A='a#b'": "", "A=a #b": "", "A= #b": "", "A=1$": "",
+		`A="a`: "isn't closed", `A='a' b`: "isn't closed", `A="a\"b"`: "escape", `A="a\\b"`: "escape", `A="a\tb"`: "escape",
+		`A='"a'`: "", `A="a\nb"`: "", `A='a\tb'`: "", `A=a\tb`: "",
 	} {
 		text := []byte("other=1\n" + line)
-		all, err := parseDotEnv(".env", text)
+		all, err := appfile.ParseEnv(".env", text)
 		if got := Misread(text, all, "A"); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q and %v, want %q", line, got, err, want)
 		}

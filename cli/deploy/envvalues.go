@@ -6,8 +6,10 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
 var (
@@ -17,6 +19,8 @@ var (
 	reference = regexp.MustCompile(`\$([{(]?)([A-Za-z_]\w*)`)
 	// usualName matches a word that is more likely a variable than the end of a password.
 	usualName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]+$`)
+	// escape matches what Compose and godotenv replace within double quotes, and dotenv doesn't.
+	escape = regexp.MustCompile(`\\["$\\t]`)
 )
 
 // Misread returns why the value that an env file gives a variable is probably not the one that its
@@ -24,16 +28,12 @@ var (
 // the file. The result never contains a value.
 func Misread(text []byte, all map[string]string, variable string) string {
 	value := all[variable]
-	writtenAs := func(start string) bool {
-		matches, err := regexp.Match(`(?m)^\x{FEFF}?\s*(export\s+)?`+regexp.QuoteMeta(variable)+`\s*[=:]`+start, text)
-		return err == nil && matches // the value may be too long for a pattern, or not be UTF-8
-	}
 	if ciphertext.MatchString(value) {
 		return fmt.Sprintf("dotenvx has encrypted the value of %s; in place of the file's name, write "+
 			"<(npx @dotenvx/dotenvx decrypt --stdout -f FILE)", variable)
 	}
-	if value == "" && writtenAs("#") || value != "" && writtenAs(`[ \t]*`+regexp.QuoteMeta(value)+"#") {
-		return fmt.Sprintf("a # ends the value of %s; put the value in single quotes, or a space before the comment", variable)
+	if why := ambiguity(text, variable, value); why != "" {
+		return why
 	}
 	for _, found := range reference.FindAllStringSubmatch(value, -1) {
 		_, inFile := all[found[2]]
@@ -41,7 +41,7 @@ func Misread(text []byte, all map[string]string, variable string) string {
 			return fmt.Sprintf("the value of %s refers to another variable, but env files aren't expanded; write the whole value",
 				variable)
 		}
-		if (found[1] != "" || usualName.MatchString(found[2])) && !writtenAs(`[ \t]*'`) {
+		if (found[1] != "" || usualName.MatchString(found[2])) && !isWritten(text, variable, `[ \t]*'`) {
 			return fmt.Sprintf("the value of %s seems to refer to a variable, but env files aren't expanded; write the whole value, "+
 				"or put it in single quotes if the $ is part of it", variable)
 		}
@@ -49,27 +49,70 @@ func Misread(text []byte, all map[string]string, variable string) string {
 	return ""
 }
 
-// checked returns a parser that also records the values that it may misread.
-func (a *Source) checked(parse envParser) envParser {
-	return func(name string, text []byte) (map[string]string, error) {
-		all, err := parse(name, text)
-		if a.misread == nil {
-			a.misread = map[string]misreadValue{}
+// ambiguity returns why the usual readers of env files disagree about a value, or "".
+func ambiguity(text []byte, variable, value string) string {
+	startsWith := func(start string) bool { return isWritten(text, variable, `[ \t]*`+regexp.QuoteMeta(start)) }
+	switch {
+	case value == "" && isWritten(text, variable, "#"), value != "" && startsWith(value+"#"):
+		return fmt.Sprintf("a # ends the value of %s; put the value in single quotes, or a space before the comment", variable)
+	case strings.IndexAny(value, `"'`) == 0 && startsWith(value[:1]):
+		return fmt.Sprintf("the quote before the value of %s isn't closed at its end; close it, or use the other kind", variable)
+	case escape.MatchString(value) && startsWith(`"`):
+		return fmt.Sprintf(`the value of %s has an escape other than \n and \r; write the characters themselves, in single quotes`,
+			variable)
+	}
+	return ""
+}
+
+// isWritten reports whether the text after a variable's equals sign begins with a pattern.
+func isWritten(text []byte, variable, start string) bool {
+	matches, err := regexp.Match(`(?m)^\x{FEFF}?\s*(export\s+)?`+regexp.QuoteMeta(variable)+`\s*[=:]`+start, text)
+	return err == nil && matches // the value may be too long for a pattern, or not be UTF-8
+}
+
+// readEnvFiles returns the variables of some files, and records the values that it may misread.
+// Later files win.
+func (a *Source) readEnvFiles(paths []string) (map[string]string, error) {
+	all := map[string]string{}
+	if a.misread == nil {
+		a.misread = map[string]misreadValue{}
+	}
+	for _, path := range paths {
+		text, err := textfile.Read(path)
+		if err != nil {
+			return nil, err
 		}
-		for variable, value := range all {
-			delete(a.misread, variable) // a later file wins
-			if why := Misread(text, all, variable); why != "" {
-				a.misread[variable] = misreadValue{value, appfile.Problem{Place: appfile.Place{File: name}, Message: why}}
+		some, err := appfile.ParseEnv(path, text)
+		if err != nil {
+			return nil, err
+		}
+		for variable, value := range some {
+			all[variable] = value
+			delete(a.misread, variable)
+			if why := Misread(text, some, variable); why != "" {
+				problem := appfile.Problem{Place: appfile.Place{File: path}, Message: why}
+				a.misread[variable] = misreadValue{value, problem, ambiguity(text, variable, value) != ""}
 			}
 		}
-		return all, err
 	}
+	return all, nil
 }
 
 // misreadValue is a value of an env file for which [Misread] has a reason.
 type misreadValue struct {
-	value string
-	why   appfile.Problem
+	value       string
+	why         appfile.Problem
+	isAmbiguous bool
+}
+
+// checkSyntax returns an error if a value is ambiguous. The app file or a build may use any of them.
+func (a *Source) checkSyntax() error {
+	for _, variable := range slices.Sorted(maps.Keys(a.misread)) {
+		if m := a.misread[variable]; m.isAmbiguous {
+			return appfile.Problems{m.why}
+		}
+	}
+	return nil
 }
 
 // checkValues returns an error if a secret would get such a value.

@@ -99,11 +99,7 @@ func Read(c *cli.Context, path string) (*Source, error) {
 		return nil, usage.Errorf(c, "read the app file: %s%s", err, oci.Hint(path))
 	}
 	a := &Source{dir: filepath.Dir(path), preview: previewFrom(c)}
-	parse := appfile.ParseEnv
-	if isWrangler(path, text) || hasAppSecrets.Match(text) {
-		parse = parseDotEnv
-	}
-	set, err := a.readVariables(c, parse)
+	set, err := a.readVariables(c)
 	if err != nil {
 		return nil, err
 	}
@@ -165,15 +161,15 @@ func (a *Source) notef(format string, args ...any) {
 	}
 }
 
-// envParser reads a file with variables.
-type envParser = func(name string, text []byte) (map[string]string, error)
-
 // readVariables reads the variables of a command, and returns those of --set.
-func (a *Source) readVariables(c *cli.Context, parse envParser) (set map[string]string, err error) {
+func (a *Source) readVariables(c *cli.Context) (set map[string]string, err error) {
 	if set, err = flags.Pairs(c, "set", c.StringSlice("set")); err != nil {
 		return nil, err
 	}
-	a.fromFiles, err = parseEnvFiles(c.StringSlice("env-file"), a.checked(parse))
+	a.fromFiles, err = a.readEnvFiles(c.StringSlice("env-file"))
+	if err == nil {
+		err = a.checkSyntax()
+	}
 	if unread, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, usage.Errorf(c, "--env-file: %s", unread)
 	} else if err != nil {
@@ -190,23 +186,6 @@ func (a *Source) readVariables(c *cli.Context, parse envParser) (set map[string]
 	}
 	maps.Copy(a.Variables, set)
 	return set, nil
-}
-
-// parseEnvFiles returns the variables of some files. Later files win.
-func parseEnvFiles(paths []string, parse envParser) (map[string]string, error) {
-	all := map[string]string{}
-	for _, path := range paths {
-		text, err := textfile.Read(path)
-		if err != nil {
-			return nil, err
-		}
-		some, err := parse(path, text)
-		if err != nil {
-			return nil, err
-		}
-		maps.Copy(all, some)
-	}
-	return all, nil
 }
 
 // Variable returns the value of a variable of the app file, and reports whether it is set.

@@ -41,7 +41,7 @@ func Open(ctx context.Context, c *client.Client, given string) (*Source, error) 
 		return Read(c.Context, Find(given))
 	}
 	a := &Source{dir: ".", preview: previewFrom(c.Context)}
-	set, err := a.readVariables(c.Context, appfile.ParseEnv)
+	set, err := a.readVariables(c.Context)
 	if err != nil {
 		return nil, err
 	}

@@ -20,18 +20,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// parseDotEnv reads a file with dotenv's syntax. A line that dotenv would skip is an error, because
-// it may be a variable with a typo, or the rest of a key.
-func parseDotEnv(name string, text []byte) (map[string]string, error) {
-	all, skipped, err := wrangler.ParseDotEnv(name, text)
-	if len(skipped) > 0 {
-		return nil, appfile.Problems{{
-			Place: skipped[0], Message: `write KEY=VALUE, KEY="VALUE" or a # comment; a value with several lines needs quotes`,
-		}}
-	}
-	return all, err
-}
-
 // environmentOf returns the environment that the command line or wrangler's variable chooses, and
 // in the second case where that variable is set.
 func (a *Source) environmentOf(c *cli.Context, project string) (name, by string, err error) {
@@ -43,7 +31,7 @@ func (a *Source) environmentOf(c *cli.Context, project string) (name, by string,
 	}
 	for _, path := range existing(project, ".env", ".env.local") {
 		text, err := textfile.Read(path)
-		all, _, invalid := wrangler.ParseDotEnv(path, bytes.ToValidUTF8(text, nil))
+		all, _, invalid := appfile.ScanEnv(path, bytes.ToValidUTF8(text, nil))
 		if err := errors.Join(err, invalid); err != nil {
 			return "", "", fmt.Errorf("look for %s: %w; or choose with --environment", wrangler.EnvironmentVariable, err)
 		}
@@ -69,7 +57,7 @@ func (a *Source) readDevVars(project, environment string) (map[string]string, er
 			a.Inputs = append(a.Inputs, filepath.Join(project, name))
 		}
 		if found := existing(project, names...); len(found) > 0 {
-			return parseEnvFiles(found, a.checked(parseDotEnv))
+			return a.readEnvFiles(found)
 		}
 	}
 	return map[string]string{}, nil

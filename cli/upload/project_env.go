@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
+	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/builder/projectfiles"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
@@ -28,7 +28,7 @@ func PeekAtEnvFile(name string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	variables, _, err := wrangler.ParseDotEnv(name, bytes.ToValidUTF8(text, []byte("?")))
+	variables, _, err := appfile.ScanEnv(name, bytes.ToValidUTF8(text, []byte("?")))
 	return variables, err
 }
 

@@ -1,6 +1,10 @@
-package wrangler
+package appfile
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
 
 func TestVariablesAreReadAsByDotenv(t *testing.T) {
 	for line, want := range map[string]string{
@@ -8,17 +12,24 @@ func TestVariablesAreReadAsByDotenv(t *testing.T) {
 		`A="a#b" # c`: "a#b", "\ufeffexport A = a b ": "a b", "A: a": "a", "A='1\r\n2'": "1\n2", `A="a\"b"`: `a\"b`, "A=": "",
 		`A="open`: `"open`, "A=$B": "$B",
 	} {
-		got, skipped, err := ParseDotEnv("vars", []byte(line+"\n# comment\nnonsense\nB=b"))
+		got, skipped, err := ScanEnv("vars", []byte(line+"\n# comment\nnonsense\nB=b"))
 		if err != nil || len(got) != 2 || got["A"] != want || got["B"] != "b" || len(skipped) != 1 {
 			t.Errorf("%q: %q, skipped %v, %v", line, got, skipped, err)
 		}
 	}
 }
 
-func FuzzParseDotEnv(f *testing.F) {
+func TestOtherTextInAnEnvFileIsRefusedWithoutAQuotation(t *testing.T) {
+	_, err := ParseEnv("f", []byte("# note\r\n\r\nA='1\n2'\nKEY=a\nhunter2"))
+	if got := fmt.Sprint(err); !strings.HasPrefix(got, "f:6:1") || strings.Contains(got, "hunter2") {
+		t.Errorf("got %s", got)
+	}
+}
+
+func FuzzScanEnv(f *testing.F) {
 	f.Add("A='b\n\\'c' #d\nE: `")
 	f.Fuzz(func(t *testing.T, text string) {
-		all, _, _ := ParseDotEnv("vars", []byte(text))
+		all, _, _ := ScanEnv("vars", []byte(text))
 		for name, value := range all {
 			if name == "" || len(value) > len(text) {
 				t.Errorf("got %q", all)
