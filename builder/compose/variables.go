@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -23,9 +24,9 @@ type Variables struct {
 	// EnvFiles are the paths of the project's .env, and of the env_file of all services.
 	EnvFiles []string
 
-	// Env lacks the following variables. Links are about other services, whose host names exist only
-	// in Compose. Required need a value that isn't set, so Compose would refuse to start.
-	Links, Required []string
+	// Env lacks the Required variables, because only the user has their values. Either Compose lacks
+	// them too, or they are Links: addresses of other services, whose names exist only in Compose.
+	Required, Links []string
 }
 
 var (
@@ -34,18 +35,19 @@ var (
 	// plainValue matches the words and paths that are no secrets, unless their variable says so.
 	plainValue   = regexp.MustCompile(`^(.{0,7}|[a-z/._-]*)$`)
 	variableName = regexp.MustCompile(`^\w+$`)
-	hostVariable = regexp.MustCompile(`^(.+_)(HOST|HOSTNAME|ADDR|ADDRESS|SERVER)$`)
+	hostVariable = regexp.MustCompile(`(?i)(host(name)?s?|addr(ess)?|server|endpoint|url)$`)
+	// hostInText matches a host in a URL or in a connection string, or with a port.
+	hostInText = regexp.MustCompile(`(?:@|//(?:[^/@]*@)?|(?i:host|server)=|tcp\()([\w.-]+)|^([\w.-]+):\d+$`)
 )
 
 func (s *Service) takeVariables(r Request, p *project, c types.ServiceConfig) error {
 	s.EnvFiles = r.existing(p.envFiles())
-	c.EnvFiles = slices.DeleteFunc(slices.Clone(c.EnvFiles), func(f types.EnvFile) bool {
+	for _, f := range c.EnvFiles {
 		if bool(f.Required) && !isRegular(f.Path) {
-			s.notef("%s is missing, so the app runs without its variables: create it, delete wasmatrix.yaml, and run init again",
-				r.relative(f.Path))
+			return fmt.Errorf("its env_file %s is missing; create that file, as for `docker compose up`", r.relative(f.Path))
 		}
-		return !isRegular(f.Path)
-	})
+	}
+	c.EnvFiles = slices.DeleteFunc(slices.Clone(c.EnvFiles), func(f types.EnvFile) bool { return !isRegular(f.Path) })
 	alone := types.Project{Services: types.Services{c.Name: c}, Environment: p.Environment}
 	resolved, err := alone.WithServicesEnvironmentResolved(true)
 	if err != nil {
@@ -76,7 +78,7 @@ func (s *Service) takeVariables(r Request, p *project, c types.ServiceConfig) er
 	}
 	s.findSecrets(r, p)
 	s.takeLinks(p, c.Name)
-	if empty = slices.DeleteFunc(empty, func(name string) bool { return slices.Contains(s.Links, name) }); len(empty) > 0 {
+	if len(empty) > 0 {
 		s.notef("it has no values for %s: set those that the app needs in env or app-secrets", strings.Join(empty, ", "))
 	}
 	return nil
@@ -131,30 +133,18 @@ func (s *Service) findSecrets(r Request, p *project) {
 	})
 }
 
-// takeLinks moves the variables that are about other services from Env to Links.
+// takeLinks takes the addresses of other services out of Env. Without them, an app may fall back to
+// an empty database of its own, so they are required.
 func (s *Service) takeLinks(p *project, own string) {
-	var hosts, families []string
-	for name, other := range p.Services {
-		if host := regexp.QuoteMeta(name); name != own {
-			hosts = append(hosts, `(//|@|host=|tcp\()`+host+`([:/ ]|$)|^`+host+`(:\d+)?$`)
-		}
-		if kind := infrastructure.FindString(other.Image); kind != "" && name != own {
-			hosts = append(hosts, "^"+kind+"(ql|db)?$")
-		}
-	}
-	isLink, err := regexp.Compile(strings.Join(hosts, "|"))
-	if err != nil || hosts == nil { // thousands of services are too many for a pattern
-		return
-	}
-	for name, value := range s.Env {
-		if m := hostVariable.FindStringSubmatch(name); m != nil && isLink.MatchString(value) {
-			families = append(families, m[1])
-		}
-	}
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
-		isInFamily := slices.ContainsFunc(families, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-		if isInFamily || isLink.MatchString(s.Env[name]) {
-			s.Links = append(s.Links, name)
+		value := s.Env[name]
+		hosts := hostInText.FindAllStringSubmatch(value, -1)
+		isNamed := func(other string) bool {
+			return other != own && (value == other && hostVariable.MatchString(name) ||
+				slices.ContainsFunc(hosts, func(m []string) bool { return m[1]+m[2] == other }))
+		}
+		if slices.ContainsFunc(p.ServiceNames(), isNamed) {
+			s.Links, s.Required = append(s.Links, name), append(s.Required, name)
 			delete(s.Env, name)
 		}
 	}

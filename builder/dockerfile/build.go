@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/mod/module"
 )
 
 // Step is a program that a RUN instruction starts. Its words may not be [Known].
@@ -21,6 +23,8 @@ type Step struct {
 	Home string
 	// Final says that it runs in the image's own stage, or in one that this stage extends.
 	Final bool
+	// GoTools are the packages, with their versions, that it expects `go install` to have installed.
+	GoTools []string
 
 	tree tree // as the step sees it
 }
@@ -48,15 +52,17 @@ type Copy struct {
 // PackageManagers are those of Node.js.
 var PackageManagers = strings.Fields("npm pnpm yarn bun")
 
+var interpreters = strings.Fields("node python python3 ruby perl")
+
 var (
 	// BuildTool matches the commands of well-known compilers and bundlers.
 	BuildTool = regexp.MustCompile(`^(tsc|tsc-alias|tsup|babel|swc|esbuild|rollup|webpack|gulp|grunt|sass|postcss|tailwindcss|` +
 		`(ncc|nest|vite|next|nuxt|nuxi|astro|ng|parcel|turbo|nx|lerna) (run )?build|prisma generate)( |$)`)
 	buildName = regexp.MustCompile(`^(build|compile|bundle|generate)\b`)
-	// saysBuild matches the commands of other tools whose words show that they build.
-	saysBuild = regexp.MustCompile(`^(\S*(build|codegen|patch-)\S*|\S+ (build|compile|bundle|generate|codegen))( |$)`)
-	// harmfulTool matches the commands of tools that change a database, publish, or never end.
-	harmfulTool = regexp.MustCompile(`\b(db|drop|reset|release|vercel|netlify|watch|preview|http-server)\b`)
+	// harmfulTool matches the commands of tools that change a database or the machine, delete files,
+	// publish, or never end.
+	harmfulTool = regexp.MustCompile(`\b(db|drop|reset|install\S*|config set|rimraf|rm|del|\w*clean\w*|release|vercel|netlify|` +
+		`watch|preview|http-server)\b`)
 	// notABuild matches the names of checks, and of tasks that may change a server or the machine.
 	notABuild = regexp.MustCompile(`(?i)\b(tests?|e2e|(es)?lint|type-?check|check|audit|migrat\w*|seed|deploy|publish|push|upload|` +
 		`setup|telemetry|prune|start|serve|dev)\b`)
@@ -106,9 +112,9 @@ func (s *stage) addStep(c Command) {
 	if s.copiesWorkspace(c) {
 		return
 	}
-	step := Step{Command: c, Home: s.source(c.Dir)}
+	step := Step{Command: c, Home: s.source(c.Dir), GoTools: s.followGoTools(c)}
 	if step.Home != "" && Known(c.Args...) && (!c.Beside || c.background) {
-		step.Kind = s.kindOf(c)
+		step.Kind = s.kindOf(step)
 	}
 	if c.background && step.Kind == Builds && !slices.ContainsFunc(c.Args, buildName.MatchString) { // it may be a server
 		step.Kind = Other
@@ -138,7 +144,24 @@ func (s *stage) addStep(c Command) {
 	}
 }
 
-func (s *stage) kindOf(c Command) Kind {
+// followGoTools notes the programs that a command installs, and returns those that it may start.
+func (s *stage) followGoTools(c Command) []string {
+	switch words := operandsOf(c.Args, "-tags -ldflags"); {
+	case len(words) > 1 && words[0] == "go" && words[1] == "generate":
+		return s.goTools
+	case len(words) > 2 && words[0] == "go" && words[1] == "install" && strings.Contains(words[2], "@") && Known(words...):
+		s.goTools = slices.Concat(s.goTools, words[2:])
+	}
+	return slices.DeleteFunc(slices.Clone(s.goTools), func(pkg string) bool {
+		pkg, _, _ = strings.Cut(pkg, "@")
+		pkg, _, _ = module.SplitPathVersion(strings.TrimSuffix(pkg, "/..."))
+		return path.Base(pkg) != path.Base(c.Args[0])
+	})
+}
+
+// kindOf keeps the project's own tools, and no program of the system. In an image, such a program
+// works on a copy. In the project, `git clean` or `gzip` would destroy the user's files.
+func (s *stage) kindOf(c Step) Kind {
 	name, words := path.Base(c.Args[0]), operandsOf(c.Args[1:], managerOptions)
 	if name == "npm" {
 		words = operandsOf(c.Args[1:], managerOptions+" -w")
@@ -152,9 +175,11 @@ func (s *stage) kindOf(c Command) Kind {
 	switch verb, task, _ := strings.Cut(line, " "); {
 	case name == "go" && (verb == "generate" || (verb == "run" || verb == "tool") && !notABuild.MatchString(task)):
 		return Builds
+	case c.GoTools != nil, strings.HasPrefix(c.Args[0], "./") && s.isScript(absolute(c.Dir, c.Args[0])):
+		return kindOfTool(name + " " + line)
 	case name == "node" && packageFile.MatchString(verb):
-		return m.kindOfTool(strings.TrimSpace(packageFile.FindStringSubmatch(verb)[1] + " " + task))
-	case name == "node" && verb != "" && s.source(absolute(c.Dir, verb)) != "":
+		return m.kindOfBinary(strings.TrimSpace(packageFile.FindStringSubmatch(verb)[1] + " " + task))
+	case slices.Contains(interpreters, name) && verb != "" && s.source(absolute(c.Dir, verb)) != "":
 		return kindOfTask(line)
 	case !isPackage, slices.ContainsFunc(c.Args, notForProject.MatchString):
 	case isManager && (slices.Contains([]string{"install", "i", "ci", "clean-install"}, line) ||
@@ -165,14 +190,16 @@ func (s *stage) kindOf(c Command) Kind {
 	case isManager && (verb == "run" || verb == "run-script") && task != "":
 		return kindOfTask(task)
 	case isManager && verb == "exec":
-		return m.kindOfTool(task)
+		return m.kindOfBinary(task)
 	case name == "npx":
-		return m.kindOfTool(line)
+		return m.kindOfBinary(line)
 	case isManager && name != "npm" && (m.Scripts[verb] != "" && verb != "version" || buildName.MatchString(verb) ||
 		BuildTool.MatchString(line) || strings.HasPrefix(line, "workspaces foreach ")):
 		return kindOfTask(line)
-	case isManager && name != "npm" && saysBuild.MatchString(line):
-		return m.kindOfTool(line)
+	case isManager && name != "npm":
+		return m.kindOfBinary(line)
+	case strings.Contains(c.Args[0], "node_modules/.bin/"):
+		return kindOfTool(name + " " + line)
 	case BuildTool.MatchString(name + " " + line):
 		return Builds
 	}
@@ -184,6 +211,19 @@ func kindOfTask(line string) Kind {
 		return Other
 	}
 	return Builds
+}
+
+func kindOfTool(line string) Kind {
+	if harmfulTool.MatchString(line) {
+		return Other
+	}
+	return kindOfTask(line)
+}
+
+// isScript reports whether a file of the project names its interpreter.
+func (t *tree) isScript(name string) bool {
+	text, err := t.read(name)
+	return err == nil && strings.HasPrefix(text, "#!") && !strings.Contains(name, "/node_modules/")
 }
 
 // manifest is a package.json.
@@ -198,12 +238,22 @@ func (t *tree) manifest(dir string) (m manifest, ok bool) {
 	return m, err == nil
 }
 
-func (m manifest) kindOfTool(line string) Kind {
-	tool, task, _ := strings.Cut(line, " ")
-	isOwn := m.Dependencies[tool]+m.DevDependencies[tool] != ""
-	installs := strings.HasPrefix(task, "install") // such as a browser
-	if BuildTool.MatchString(line) || isOwn && !installs && !harmfulTool.MatchString(line) {
+// kindOfBinary is for the commands of packages. Most are named after their package or its scope, or
+// occur in a script. npx would download the others.
+func (m manifest) kindOfBinary(line string) Kind {
+	tool, _, _ := strings.Cut(line, " ")
+	isOwn := false
+	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(m.Dependencies)), maps.Keys(m.DevDependencies)) {
+		isOwn = isOwn || name == tool || name == tool+"-cli" || strings.HasPrefix(name, "@"+tool+"/")
+	}
+	for _, script := range m.Scripts {
+		isOwn = isOwn || strings.Contains(" && "+script+" ", " && "+tool+" ")
+	}
+	switch {
+	case BuildTool.MatchString(line):
 		return kindOfTask(line)
+	case isOwn:
+		return kindOfTool(line)
 	}
 	return Other
 }

@@ -10,12 +10,15 @@ import (
 	"github.com/wasmatrix/wasmatrix/builder/compose"
 )
 
+// required stands for the value of a variable that the user has yet to give.
+const required = Unknown + "?"
+
 // applyService changes a stage as the options of a container do.
 func (i *Image) applyService(to *stage) {
 	s := i.Service
 	maps.Copy(to.env, s.Env)
 	for _, name := range s.Required {
-		delete(to.env, name)
+		to.env[name] = required
 	}
 	if s.Entrypoint != nil {
 		to.entrypoint, to.cmd = s.Entrypoint, nil

@@ -59,7 +59,7 @@ type stage struct {
 	entrypoint, cmd, check []string
 	ownCmd                 bool // cmd isn't inherited
 	unprivileged           bool
-	volumes                []string
+	volumes, goTools       []string
 	ports                  []int
 	steps                  []Step
 	needs                  []*stage

@@ -51,6 +51,7 @@ func CutServer(all []Command) (server Command, others []Command, ok bool) {
 // start evaluates the command of a container.
 func (i *Image) start(c Command, cmd []string) {
 	i.Server = Command{Dir: c.Dir, Env: maps.Clone(c.Env)}
+	maps.DeleteFunc(i.Server.Env, func(_, value string) bool { return value == required })
 	if len(c.Args) == 0 {
 		return
 	}
@@ -77,7 +78,9 @@ func (i *Image) start(c Command, cmd []string) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(server.Env)) {
 		value, inherited := c.Env[name]
-		if !Known(server.Env[name]) {
+		if strings.Contains(server.Env[name], required) { // also one that a script derives
+			i.Service.Required = append(i.Service.Required, name)
+		} else if !Known(server.Env[name]) {
 			i.notef("the variable %s gets its value when the container starts: check it", name)
 			server.Env[name] = value
 		}

@@ -14,6 +14,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
+const goToolsDir = ".wasmatrix/bin"
+
 // buildLine is a shell command of the app file's build.
 type buildLine struct {
 	dir, text string // dir is relative to the project
@@ -42,13 +44,8 @@ var (
 // takeSteps adds those steps of an image to the build that can be repeated in the project.
 func (p *project) takeSteps(image *dockerfile.Image) {
 	var others, packages []string
-	lacksGenerators := false
 	for _, step := range image.Steps {
 		line := strings.Join(step.Args, " ")
-		lacksGenerators = lacksGenerators || strings.HasPrefix(line, "go install ") && strings.Contains(line, "@")
-		if lacksGenerators && strings.HasPrefix(line, "go generate") { // most projects have its results in Git
-			step.Kind = dockerfile.Other
-		}
 		secrets := secretValues(image.Service.Secrets)
 		if step.Kind == dockerfile.Builds && len(secrets.in(line)) > 0 {
 			step.Kind = dockerfile.Other
@@ -57,6 +54,7 @@ func (p *project) takeSteps(image *dockerfile.Image) {
 		case step.Kind == dockerfile.Installs:
 			p.addInstall(step.Home, step.Args)
 		case step.Kind == dockerfile.Builds:
+			p.addGoTools(step.GoTools)
 			p.addCopies(step, func(to string) bool { return !isGo && isBelow("/"+step.Home, "/"+to) || overlaps(p.embeds, to) })
 			line := assignments(step.Env, secrets) + toolLine(step.Args)
 			if isGo && p.has(path.Join(step.Home, "package.json")) { // its generators may call the package's tools
@@ -92,6 +90,15 @@ func (p *project) takeSteps(image *dockerfile.Image) {
 
 func (p *project) addBuild(dir, text string) {
 	p.builds = appendNew(p.builds, buildLine{dir: dir, text: text})
+}
+
+// addGoTools installs programs into a directory of the project that Git and deploys skip.
+func (p *project) addGoTools(packages []string) {
+	for _, pkg := range packages {
+		p.addBuild(".", fmt.Sprintf(`export GOBIN="$PWD/%s" PATH="$PWD/%[1]s:$PATH"`, goToolsDir))
+		p.addBuild(".", shellLine([]string{"go", "install", pkg}))
+		p.create(goToolsDir+"/.gitignore", "*\n")
+	}
 }
 
 // addInstall installs the packages of a directory once, with those for development: all stages
@@ -199,14 +206,17 @@ func (p *project) buildLines() (all []string) {
 
 // toolLine returns a command that finds a tool among the project's packages, and downloads none.
 func toolLine(args []string) string {
+	operands := strings.Join(only(args[1:], func(arg string) bool { return !strings.HasPrefix(arg, "-") }), " ")
 	switch name := path.Base(args[0]); {
 	case name == "npx":
 		_, args = cutOptions(args[1:], "")
 		return "npx --no-install " + shellLine(args)
-	case name == "go", name == "node", slices.Contains(dockerfile.PackageManagers, name):
-		return shellLine(append([]string{name}, args[1:]...))
-	default:
+	case strings.Contains(args[0], "node_modules/.bin/"), dockerfile.BuildTool.MatchString(name + " " + operands):
 		return "npx --no-install " + shellLine(append([]string{name}, args[1:]...))
+	case strings.HasPrefix(args[0], "./"):
+		return shellLine(args)
+	default:
+		return shellLine(append([]string{name}, args[1:]...))
 	}
 }
 

@@ -33,7 +33,7 @@ func (p *project) takeService(s compose.Service, l layout) {
 	switch others := strings.Join(s.Others, ", "); {
 	case s.Links != nil:
 		p.notef("%s: the app expects other services, which wasmatrix doesn't start: %s. Run them elsewhere, grant `tcp` to them, "+
-			"and set these variables, which are left out: %s", s.File, others, strings.Join(s.Links, ", "))
+			"and give the deploy their addresses in %s", s.File, others, strings.Join(s.Links, ", "))
 	case s.Others != nil:
 		p.notef("%s has other services, which wasmatrix doesn't start: %s. If the app needs them, run them elsewhere, "+
 			"and grant `tcp` to them", s.File, others)
@@ -83,7 +83,7 @@ func (p *project) dropUnshippedEnvFiles() {
 // isSetByContainer reports whether a variable is decided before the program loads its env files.
 func (p *project) isSetByContainer(name string) bool {
 	_, isSet := p.server.env[name]
-	return p.service.File != "" && (isSet || slices.Contains(p.service.Links, name) || slices.Contains(p.service.Required, name))
+	return p.service.File != "" && (isSet || slices.Contains(p.service.Required, name))
 }
 
 // yields reports whether a variable of an env file replaces the one of the image. The image's

@@ -37,9 +37,17 @@ configs: {d: {file: d.json}, e: {content: text}}`},
 		},
 		"variables for other services": {
 			files: sources{
-				"docker-compose.yml": service + "    environment: [DB_HOST=db, DB_USER=a, URL=pg://a@db/a, KIND=postgres, B=1]",
+				"docker-compose.yml": service + "    environment: [DB_HOST=db, DB_USER=a, URL=pg://a@db/a, NAME=db, B=db:1]",
 			},
-			want: `left out: DB_HOST, DB_USER, KIND, URL … env: A: "0" B: "1" TOKEN`,
+			want: `addresses in B, DB_HOST, URL … env: A: "0" DB_USER: "a" NAME: "db" … app-secrets: [B, DB_HOST, URL] … ` +
+				"deploy --env-file " + ProductionEnvFile,
+		},
+		"address that a script derives": {
+			files: sources{
+				"compose.yaml": service + "    environment: [DB_HOST=db]",
+				"Dockerfile":   shopImage + `CMD test -n "$DB_HOST" && DB=pg://$DB_HOST/a exec node web`,
+			},
+			want: "app-secrets: [DB_HOST, DB]", not: "pg://",
 		},
 		"existing data": {
 			files: sources{
@@ -185,8 +193,12 @@ func TestValuesOfEnvFilesReachTheAppButNotItsAppFile(t *testing.T) {
 			want:  "omit-env: [E]", not: "app-secrets",
 		},
 		"env_file wins over the image": {
-			files: sources{"compose.yaml": service + "    env_file: [settings, gone]", "settings": "A=\nTOKEN=sesame"},
-			want:  `gone is missing … env: A: "" app-secrets: [TOKEN] … ignored: settings`, not: "sesame",
+			files: sources{"compose.yaml": service + "    env_file: settings", "settings": "A=\nTOKEN=sesame"},
+			want:  `env: A: "" app-secrets: [TOKEN] … ignored: settings`, not: "sesame",
+		},
+		"missing env_file": {files: sources{"compose.yaml": service + "    env_file: gone"}, want: "gone is missing … Nothing was"},
+		"optional env_file": {
+			files: sources{"compose.yaml": service + "    env_file: [{path: gone, required: false}]"}, want: `A: "0"`, not: "gone",
 		},
 		"required": {
 			files: sources{"compose.yaml": service + "    environment: ['TOKEN=a${T:?}']"},

@@ -188,7 +188,8 @@ func (g *goProject) takeVariables(readers []string) error {
 			text += name + "=\n"
 		}
 	}
-	p.created, p.files = map[string]string{emptyEnvFile: text}, append(p.files, emptyEnvFile+":"+p.guestDir+"/.env")
+	p.create(emptyEnvFile, text)
+	p.files = append(p.files, emptyEnvFile+":"+p.guestDir+"/.env")
 	return nil
 }
 

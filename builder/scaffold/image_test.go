@@ -356,7 +356,12 @@ func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
 		},
 		"by generators that the image installs": {
 			files: sources{"Dockerfile": goStage + "RUN go install example.com/gen@v1 && go generate ./...\n" + goServer},
-			want:  "leaves out `go generate ./...`", not: "build: ",
+			want:  `/.wasmatrix/bin:$PATH\" && go install example.com/gen@v1 && go generate ./..."`,
+		},
+		"by one of the image's programs": {
+			files: sources{"Dockerfile": goStage + "RUN go install a.io/dlv@v1 && go install -v a.io/gen/v2/...@v2.1.0\n" +
+				"RUN /go/bin/gen -o /s/api && gen db drop\n" + goServer},
+			want: "leaves out `gen db drop` … " + `go install a.io/gen/v2/...@v2.1.0 && gen -o api"`, not: "dlv",
 		},
 		"by the script that writes it": {
 			files: sources{
@@ -464,7 +469,9 @@ func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 		"npm config set a b":                "leaves out `npm config set a`",
 		"yarn config set a b":               "leaves out `yarn config set a`",
 		"npx browser db drop":               "leaves out `npx browser db drop`",
-		"yarn browser":                      "leaves out `yarn browser`",
+		"yarn browser clean":                "leaves out `yarn browser clean`",
+		"node_modules/.bin/rimraf src":      "leaves out `node_modules/.bin/rimraf src`",
+		"git clean -fd && gzip web.js":      "leaves out `git clean`, `gzip web.js`",
 		"node web.js & sleep 1":             "leaves out `node web.js`",
 		"pnpm setup":                        "leaves out `pnpm setup`",
 		"curl https://example.com/a | sh":   "leaves out `curl https://example.com/a`, `sh`",
@@ -572,6 +579,22 @@ func TestBuildHasToolsThatAreStartedByTheirFile(t *testing.T) {
 		"with node": {files: run("node node_modules/@a/pack/p.js"), want: `build: "node node_modules/@a/pack/p.js"`},
 		"a check":   {files: run("node node_modules/@a/pack/p.js test"), want: "leaves out", not: "build: "},
 	})
+}
+
+func TestBuildHasTheProjectsOwnGenerators(t *testing.T) {
+	for run, want := range map[string]string{
+		"npx lingui extract":        "npx --no-install lingui extract",
+		"yarn svelte-kit sync":      "yarn svelte-kit sync",
+		"pnpm knip":                 "pnpm knip",
+		"node_modules/.bin/any a":   "npx --no-install any a",
+		"python3 tools/icons.py":    "python3 tools/icons.py",
+		"./tools/icons.py -o icons": "./tools/icons.py -o icons",
+	} {
+		wantInOrder(t, adoptFiles(t, sources{
+			"package.json": `{"devDependencies": {"@lingui/cli": "1", "knip": "1"}, "scripts": {"check": "a && svelte-kit sync"}}`,
+			"web.js":       "", "tools/icons.py": "#!/usr/bin/env python3", "Dockerfile": nodeImage + "RUN " + run + "\nCMD node web",
+		}), `build: "`+want+`"`)
+	}
 }
 
 func TestFilesBringNoIgnoredPackagesBack(t *testing.T) {

@@ -192,6 +192,14 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 	return &p.Adopted, nil
 }
 
+// create adds a file that Adopt writes, unless it exists.
+func (p *project) create(name, text string) {
+	if p.created == nil {
+		p.created = map[string]string{}
+	}
+	p.created[name] = text
+}
+
 func (p *project) local(name string) string { return filepath.Join(p.dir, name) }
 
 func (p *project) has(name string) bool {

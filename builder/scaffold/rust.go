@@ -174,7 +174,7 @@ func (p *project) buildWithCargo(t cargoTarget, isMember bool, version int) erro
 		if err != nil {
 			return err
 		}
-		p.created = map[string]string{shimFile: string(shim)}
+		p.create(shimFile, string(shim))
 		p.builds = append(p.builds, buildLine{dir: ".", text: "rustc --edition 2021 -O --crate-type lib --crate-name shim --emit obj " +
 			"--target " + rustTarget + " --out-dir target " + shimFile})
 		args[1] = "rustc"
