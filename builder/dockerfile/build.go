@@ -9,8 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"golang.org/x/mod/module"
 )
 
 // Step is a program that a RUN instruction starts. Its words may not be [Known].
@@ -23,8 +21,8 @@ type Step struct {
 	Home string
 	// Final says that it runs in the image's own stage, or in one that this stage extends.
 	Final bool
-	// GoTools are the packages, with their versions, that it expects `go install` to have installed.
-	GoTools []string
+	// Tools are those that the image has installed, and that the step may start.
+	Tools []Tool
 
 	tree tree // as the step sees it
 }
@@ -112,9 +110,10 @@ func (s *stage) addStep(c Command) {
 	if s.copiesWorkspace(c) {
 		return
 	}
-	step := Step{Command: c, Home: s.source(c.Dir), GoTools: s.followGoTools(c)}
+	step := Step{Command: c, Home: s.source(c.Dir), Tools: s.toolsFor(c)}
+	s.tools = slices.Concat(s.tools, toolsInstalledBy(c))
 	if step.Home != "" && Known(c.Args...) && (!c.Beside || c.background) {
-		step.Kind = s.kindOf(step)
+		step.Kind = s.kindOf(c)
 	}
 	if c.background && step.Kind == Builds && !slices.ContainsFunc(c.Args, buildName.MatchString) { // it may be a server
 		step.Kind = Other
@@ -144,24 +143,9 @@ func (s *stage) addStep(c Command) {
 	}
 }
 
-// followGoTools notes the programs that a command installs, and returns those that it may start.
-func (s *stage) followGoTools(c Command) []string {
-	switch words := operandsOf(c.Args, "-tags -ldflags"); {
-	case len(words) > 1 && words[0] == "go" && words[1] == "generate":
-		return s.goTools
-	case len(words) > 2 && words[0] == "go" && words[1] == "install" && strings.Contains(words[2], "@") && Known(words...):
-		s.goTools = slices.Concat(s.goTools, words[2:])
-	}
-	return slices.DeleteFunc(slices.Clone(s.goTools), func(pkg string) bool {
-		pkg, _, _ = strings.Cut(pkg, "@")
-		pkg, _, _ = module.SplitPathVersion(strings.TrimSuffix(pkg, "/..."))
-		return path.Base(pkg) != path.Base(c.Args[0])
-	})
-}
-
 // kindOf keeps the project's own tools, and no program of the system. In an image, such a program
 // works on a copy. In the project, `git clean` or `gzip` would destroy the user's files.
-func (s *stage) kindOf(c Step) Kind {
+func (s *stage) kindOf(c Command) Kind {
 	name, words := path.Base(c.Args[0]), operandsOf(c.Args[1:], managerOptions)
 	if name == "npm" {
 		words = operandsOf(c.Args[1:], managerOptions+" -w")
@@ -175,7 +159,8 @@ func (s *stage) kindOf(c Step) Kind {
 	switch verb, task, _ := strings.Cut(line, " "); {
 	case name == "go" && (verb == "generate" || (verb == "run" || verb == "tool") && !notABuild.MatchString(task)):
 		return Builds
-	case c.GoTools != nil, strings.HasPrefix(c.Args[0], "./") && s.isScript(absolute(c.Dir, c.Args[0])):
+	case slices.ContainsFunc(s.tools, func(t Tool) bool { return t.has(name) }),
+		strings.HasPrefix(c.Args[0], "./") && s.isScript(absolute(c.Dir, c.Args[0])):
 		return kindOfTool(name + " " + line)
 	case name == "node" && packageFile.MatchString(verb):
 		return m.kindOfBinary(strings.TrimSpace(packageFile.FindStringSubmatch(verb)[1] + " " + task))

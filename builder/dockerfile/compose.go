@@ -30,11 +30,7 @@ func (i *Image) applyService(to *stage) {
 		to.check = s.Check
 	}
 	to.workdir = absolute(to.workdir, s.WorkingDir)
-	for _, port := range s.Ports {
-		if !slices.Contains(to.ports, port) {
-			to.ports = append(to.ports, port)
-		}
-	}
+	to.ports = append(to.ports, s.Ports...)
 	for _, m := range s.Mounts {
 		i.mount(m)
 	}

@@ -59,7 +59,9 @@ type stage struct {
 	entrypoint, cmd, check []string
 	ownCmd                 bool // cmd isn't inherited
 	unprivileged           bool
-	volumes, goTools       []string
+	hasDash                bool // as its shell
+	volumes                []string
+	tools                  []Tool
 	ports                  []int
 	steps                  []Step
 	needs                  []*stage
@@ -203,6 +205,10 @@ func (r *reader) follow(i instruction, home string) error {
 		r.mkdir(r.workdir)
 	case "COPY", "ADD":
 		before := slices.Clone(r.Files)
+		if text, ok := i.document(vars); ok && !r.isDir(absolute(r.workdir, words[len(words)-1])) {
+			r.writeText(absolute(r.workdir, words[len(words)-1]), text)
+			break
+		}
 		r.copyFiles(i.keyword, i.flags, words, home)
 		r.exclude(before, i.without, vars)
 	case "RUN":
@@ -235,6 +241,7 @@ func (r *reader) follow(i instruction, home string) error {
 	case "STOPSIGNAL":
 		r.stopSignal = words[0]
 	case "SHELL":
+		r.hasDash = r.hasDash && path.Base(words[0]) != "bash"
 		if !slices.Contains([]string{"sh", "ash", "dash", "bash"}, path.Base(words[0])) {
 			r.notef("line %d: the commands after SHELL are read as those of bash, not of %.40q", i.line, words[0])
 		}
@@ -250,6 +257,7 @@ func (r *reader) follow(i instruction, home string) error {
 
 func (r *reader) begin(words []string) {
 	s := &stage{tree: tree{project: r.context.project}, args: variables{}, env: variables{}, workdir: "/"}
+	s.hasDash = !strings.Contains(words[0], "alpine") && !strings.Contains(words[0], "busybox")
 	if base := r.find(words[0]); base != nil {
 		*s = *base
 		s.tree, s.volumes, s.ports = base.clone(), slices.Clone(base.volumes), slices.Clone(base.ports)
@@ -337,7 +345,7 @@ func (s *stage) run(args []string, vars variables) error {
 	if len(args) == 0 {
 		return nil
 	}
-	sh := &shell{tree: &s.tree, step: s.addStep}
+	sh := &shell{tree: &s.tree, step: s.addStep, isDash: s.hasDash}
 	return sh.evaluate(Command{Args: args, Dir: s.workdir, Env: vars, unprivileged: s.unprivileged})
 }
 
@@ -393,7 +401,11 @@ func (r *reader) image(name string) *Image {
 	}
 	image.Context, image.StopSignal = r.context.Files[0].Source, cmp.Or(r.service.StopSignal, s.stopSignal)
 	image.applyService(s)
-	image.Ports = s.ports
+	for _, port := range s.ports {
+		if !slices.Contains(image.Ports, port) {
+			image.Ports = append(image.Ports, port)
+		}
+	}
 	for _, dir := range image.Volumes {
 		image.mkdir(dir)
 	}

@@ -49,11 +49,11 @@ func (s *shell) start(ctx context.Context, c Command, out io.Writer) error {
 		s.wait()
 	}
 	answer, ok := answerOf(c)
-	switch {
+	switch _, toFile := out.(*device); {
 	case ok && answer == "":
 		return interp.ExitStatus(1)
-	case ok:
-	case s.apply(c), slices.Contains(harmless, name),
+	case ok && !toFile: // the answer is only good enough for a test
+	case ok, s.apply(c), slices.Contains(harmless, name),
 		name == "find" && (slices.Contains(c.Args, "chown") || slices.Contains(c.Args, "chmod")):
 		answer = Unknown
 	default:

@@ -23,6 +23,8 @@ type File struct {
 	// Without Source and Made, the file is a new directory.
 	Made  string
 	IsDir bool
+	// Text is the whole content of a file that the Dockerfile spells out, or "".
+	Text string
 	// Built says that steps which can be repeated ran before it was copied, and may have created it.
 	Built bool
 	// Edited says that a command changes its content.
@@ -156,6 +158,9 @@ func (t *tree) Has(name string) bool { return t.at(name) != nil }
 // read returns the content of a file that comes from the project. A file of a build that is still
 // missing may be a copy of the one beside the build.
 func (t *tree) read(name string) (string, error) {
+	if text := t.textOf(name); text != "" {
+		return text, nil
+	}
 	source := t.source(name)
 	if source == "" && path.Ext(name) == ".sh" {
 		if built := t.Locate(name); BuildOutput.MatchString(built) {
@@ -258,6 +263,25 @@ func (t *tree) write(name string) {
 	} else {
 		t.add(File{Path: name, Made: name})
 	}
+}
+
+// writeText is like write, and notes the content if the project doesn't have the file.
+func (t *tree) writeText(name, text string) {
+	if t.source(name) != "" || !Known(text) || len(text) > maxScript {
+		t.write(name)
+		return
+	}
+	t.add(File{Path: name, Made: name, Text: text})
+}
+
+// textOf returns the Text of a file.
+func (t *tree) textOf(name string) string {
+	for _, f := range slices.Backward(t.Files) {
+		if f.Path == name {
+			return f.Text
+		}
+	}
+	return ""
 }
 
 func (t *tree) add(f File) {

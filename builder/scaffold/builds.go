@@ -14,7 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
-const goToolsDir = ".wasmatrix/bin"
+const toolsDir = ".wasmatrix/tools"
 
 // buildLine is a shell command of the app file's build.
 type buildLine struct {
@@ -26,6 +26,9 @@ var (
 	// installOption matches the options of an install that matter outside of a container, too.
 	installOption = regexp.MustCompile(`^--((no-)?frozen-lockfile|immutable|legacy-peer-deps|force|ignore-(scripts|engines)|` +
 		`shamefully-hoist|(omit=|no-)optional)$`)
+	// installSwitch matches the variables that keep packages from downloading programs, or from
+	// installing hooks of Git.
+	installSwitch      = regexp.MustCompile(`^([A-Z_]*(SKIP_[A-Z_]*DOWNLOAD|INSTALL_BINARY)|HUSKY)=(0|1|true|false)$`)
 	withoutDevelopment = regexp.MustCompile(` (--prod(uction)?(=true)?|--omit[= ]dev|--only[= ]prod(uction)?|-P) `)
 	withDevelopment    = regexp.MustCompile(` (--include[= ]dev|--production=false) `)
 	// housekeeping matches the commands whose absence changes nothing for the app.
@@ -52,9 +55,9 @@ func (p *project) takeSteps(image *dockerfile.Image) {
 		}
 		switch isGo := isGoCommand(step.Args); {
 		case step.Kind == dockerfile.Installs:
-			p.addInstall(step.Home, step.Args)
+			p.addInstall(step.Home, step.Args, step.Env)
 		case step.Kind == dockerfile.Builds:
-			p.addGoTools(step.GoTools)
+			p.addTools(step.Tools)
 			p.addCopies(step, func(to string) bool { return !isGo && isBelow("/"+step.Home, "/"+to) || overlaps(p.embeds, to) })
 			line := assignments(step.Env, secrets) + toolLine(step.Args)
 			if isGo && p.has(path.Join(step.Home, "package.json")) { // its generators may call the package's tools
@@ -63,7 +66,7 @@ func (p *project) takeSteps(image *dockerfile.Image) {
 			p.addBuild(step.Home, line)
 		case isGo && (step.Args[1] == "build" || step.Args[1] == "install"), step.Args[0] == "goreleaser":
 			p.addCopies(step, func(to string) bool { return overlaps(p.embeds, to) })
-		case step.Kind == dockerfile.Prunes, housekeeping.MatchString(line):
+		case step.Kind == dockerfile.Prunes, housekeeping.MatchString(line), image.InstallsToolOfBuild(step):
 		case systemInstall.MatchString(line):
 			names := only(step.Args[1:], func(word string) bool {
 				name, _, _ := strings.Cut(word, "=")
@@ -92,24 +95,34 @@ func (p *project) addBuild(dir, text string) {
 	p.builds = appendNew(p.builds, buildLine{dir: dir, text: text})
 }
 
-// addGoTools installs programs into a directory of the project that Git and deploys skip.
-func (p *project) addGoTools(packages []string) {
-	for _, pkg := range packages {
-		p.addBuild(".", fmt.Sprintf(`export GOBIN="$PWD/%s" PATH="$PWD/%[1]s:$PATH"`, goToolsDir))
-		p.addBuild(".", shellLine([]string{"go", "install", pkg}))
-		p.create(goToolsDir+"/.gitignore", "*\n")
+// addTools installs global tools into a directory of the project that Git and deploys skip.
+func (p *project) addTools(all []dockerfile.Tool) {
+	for _, tool := range all {
+		p.create(toolsDir+"/.gitignore", "*\n")
+		p.addBuild(".", fmt.Sprintf(`export PATH="$PWD/%s/bin:$PATH"`, toolsDir))
+		if name := shellLine([]string{tool.Package}); tool.IsGo {
+			p.addBuild(".", `GOBIN="$PWD/`+toolsDir+`/bin" go install `+name)
+		} else {
+			p.addBuild(".", `export npm_config_prefix="$PWD/`+toolsDir+`"`) // npx looks there, too
+			p.addBuild(".", "npm install -g "+name)
+		}
 	}
 }
 
 // addInstall installs the packages of a directory once, with those for development: all stages
 // share the project's node_modules.
-func (p *project) addInstall(dir string, args []string) {
+func (p *project) addInstall(dir string, args []string, env map[string]string) {
 	if slices.ContainsFunc(p.builds, func(b buildLine) bool { return b.installs && b.dir == dir }) {
 		return
 	}
 	words := slices.Concat([]string{args[0], "install"}, only(args, installOption.MatchString))
 	if args[0] == "npm" && slices.Contains(args, "ci") { // npm ci would delete the packages for each build
 		words = append(words, "--no-save")
+	}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		if installSwitch.MatchString(name + "=" + env[name]) {
+			p.addBuild(".", "export "+name+"="+env[name])
+		}
 	}
 	p.builds = append(p.builds, buildLine{dir: dir, text: shellLine(words), installs: true})
 }

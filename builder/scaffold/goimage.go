@@ -186,11 +186,15 @@ func (i *goImage) takeFlags(p *project, program, file string) bool {
 		return false
 	}
 	b := builds[len(builds)-1]
-	for tag := range strings.FieldsSeq(strings.ReplaceAll(b.flags["tags"], ",", " ")) {
+	tags := b.flags["tags"]
+	if _, areComputed := b.flags[dockerfile.Unknown]; areComputed && tags == "" {
+		tags = dockerfile.Unknown
+	}
+	for tag := range strings.FieldsSeq(strings.ReplaceAll(tags, ",", " ")) {
 		if !dockerfile.Known(tag) {
-			p.notef("%s: a command computes build tags; add them to `build-tags`", file)
+			p.notef("%s: a command computes build tags, or flags that may have some; add them to `build-tags`", file)
 		} else if !slices.Contains(linkingTags, tag) {
-			p.tags = append(p.tags, tag)
+			p.tags = appendNew(p.tags, tag)
 		}
 	}
 	if experiment := b.env["GOEXPERIMENT"]; experiment != "" {

@@ -28,23 +28,18 @@ var (
 // complete adds what a program needs besides its code: builds, files, variables and data. The image
 // may be nil.
 func (g *goProject) complete(program string, image *goImage) error {
-	imports := map[string]bool{}
-	for _, pkg := range g.partsOf(program) {
-		maps.Copy(imports, pkg.imports)
-		g.embeds = append(g.embeds, pkg.embeds...)
-	}
+	g.readParts(program)
 	if image != nil {
 		g.followImage(program, image)
 	} else {
-		g.followMakefile(program)
+		g.followRelease(program)
 		g.addFrontEnds(g.embeds)
 		g.takeUsualFiles(".", "/")
 		if len(g.files) > 0 {
 			g.notef("check that `files` has all that the program reads, and no keys that must stay on this machine")
 		}
 	}
-	names := slices.Sorted(maps.Keys(imports))
-	for _, name := range names {
+	for _, name := range g.imported {
 		g.imports += strconv.Quote(name)
 		if advice, mayWork := gobuild.Alternative(name); !mayWork {
 			g.notef("%s can't work: %s", name, advice)
@@ -54,7 +49,7 @@ func (g *goProject) complete(program string, image *goImage) error {
 		g.addBuild(".", line)
 	}
 	g.guestDir = strings.TrimSuffix(g.server.dir, "/")
-	if err := g.takeVariables(only(names, readsEnv.MatchString)); err != nil {
+	if err := g.takeVariables(only(g.imported, readsEnv.MatchString)); err != nil {
 		return err
 	}
 	return g.takeData(g.embeds, func(dir string) bool { return g.packages[dir] != nil })
@@ -65,14 +60,12 @@ func (g *goProject) complete(program string, image *goImage) error {
 func (g *goProject) followImage(program string, image *goImage) {
 	g.Dockerfile = image.Name
 	image.takePrograms(g)
-	g.takeSteps(image.Image)
 	compiles := func(i *goImage) bool { return i.program == program && len(i.builds) > 0 }
 	switch at := slices.IndexFunc(g.images, compiles); {
-	case image.takeFlags(&g.project, program, image.Name):
+	case g.followBuild(program, image, image.Name):
 	case at >= 0:
-		g.takeSteps(g.images[at].Image)
-		g.images[at].takeFlags(&g.project, program, g.images[at].Name)
-	case !g.followMakefile(program):
+		g.followBuild(program, g.images[at], g.images[at].Name)
+	case !g.followRelease(program):
 		g.imageNotef("it doesn't run `go build` itself; if the program needs build tags, add `build-tags`")
 	}
 	read := slices.Clone(g.embeds)
@@ -85,17 +78,45 @@ func (g *goProject) followImage(program string, image *goImage) {
 	g.takeImage(image.Image, layout{})
 }
 
-// followMakefile takes the steps and tags of `make build`, and reports whether that compiles the
-// program.
-func (g *goProject) followMakefile(program string) bool {
-	image := newGoImage(g.goSource, dockerfile.Assume(g.root, "/src", "make", "build"))
+// followBuild takes the tags and the steps of an image, and reports whether it compiles the
+// program. Notes name the file with the steps.
+func (g *goProject) followBuild(program string, image *goImage, file string) bool {
+	compiles := image.takeFlags(&g.project, program, file)
+	if compiles && len(g.tags) > 0 {
+		g.readParts(program)
+	}
 	g.takeSteps(image.Image)
-	return image.takeFlags(&g.project, program, "Makefile")
+	return compiles
+}
+
+// followRelease follows GoReleaser's command and `make build`, and reports whether one of them
+// compiles the program.
+func (g *goProject) followRelease(program string) (compiles bool) {
+	follow := func(file string, command ...string) bool {
+		return g.followBuild(program, newGoImage(g.goSource, dockerfile.Assume(g.root, "/src", command...)), file)
+	}
+	files, _ := fs.Glob(g.root, ".goreleaser*.y*ml") // the pattern is valid
+	compiles = slices.ContainsFunc(files, func(name string) bool { return follow(name, "sh", "-c", goReleaserScript(g.root, name)) })
+	return follow("Makefile", "make", "build") || compiles
+}
+
+// readParts finds what a program imports and embeds. Build tags may add to both.
+func (g *goProject) readParts(program string) {
+	source := g.goSource
+	if len(g.tags) > 0 {
+		source, _ = readGoSource(g.root, g.tags...) // the same files have been read before
+	}
+	g.embeds, g.imported = nil, nil
+	for _, pkg := range source.partsOf(program) {
+		g.embeds, g.imported = append(g.embeds, pkg.embeds...), slices.AppendSeq(g.imported, maps.Keys(pkg.imports))
+	}
+	g.imported = slices.Compact(slices.Sorted(slices.Values(g.imported)))
 }
 
 // addFrontEnds builds the packages whose results the program reads, unless the steps build one.
 func (g *goProject) addFrontEnds(read []string) {
 	if g.buildsWithNode() {
+		g.addMissingInstalls()
 		return
 	}
 	isMissing := func(pattern string) bool {
@@ -123,6 +144,19 @@ func (g *goProject) addFrontEnds(read []string) {
 		}
 	}
 	g.builds = append(lines, g.builds...)
+}
+
+// addMissingInstalls installs the packages of each front end that the steps build without doing so.
+func (g *goProject) addMissingInstalls() {
+	for _, b := range only(g.builds, func(b buildLine) bool { return !b.installs && nodeTool.MatchString(b.text) }) {
+		n, err := openNodeProject(project{dir: g.local(b.dir)})
+		isInstalled := slices.ContainsFunc(g.builds, func(other buildLine) bool {
+			return other.installs && isBelow(path.Join("/", other.dir), path.Join("/", b.dir))
+		})
+		if err == nil && !isInstalled && len(n.manifest.Dependencies)+len(n.manifest.DevDependencies) > 0 {
+			g.builds = slices.Insert(g.builds, 0, buildLine{b.dir, n.packageManager() + " install", true})
+		}
+	}
 }
 
 // copiesToEmbed puts the build of the package in dir where the program embeds a missing build, as

@@ -19,8 +19,9 @@ type goProject struct {
 	project
 	*goSource
 
-	names  []string   // what the project is called
-	images []*goImage // the most likely one first
+	imported []string   // by the chosen program
+	names    []string   // what the project is called
+	images   []*goImage // the most likely one first
 }
 
 var (
@@ -115,9 +116,11 @@ func (g *goProject) likelyPrograms(imageIsGiven bool) []string {
 	default: // a product may start its server through a dependency
 		all = slices.Concat(products, examples)
 	}
-	all = prefer(all, func(dir string) bool {
-		return slices.ContainsFunc(g.images, func(i *goImage) bool { return i.program == dir }) || g.hasName(dir)
-	})
+	isStarted := func(dir string) bool {
+		return slices.ContainsFunc(g.images, func(i *goImage) bool { return i.program == dir })
+	}
+	all = prefer(all, func(dir string) bool { return isStarted(dir) || g.hasName(dir) })
+	all = prefer(all, func(dir string) bool { return g.hasName(dir) && isStarted(dir) })
 	if len(servers) == 0 {
 		return all
 	}

@@ -20,6 +20,7 @@ import (
 // dependencies.
 type goSource struct {
 	root      fs.FS
+	buildTags []string
 	packages  map[string]*goPackage // by directory
 	modules   map[string]string     // their paths, by directory
 	manifests []string              // the directories with a package.json
@@ -46,8 +47,8 @@ var (
 		echo.New( fiber.New( iris.New( beego.Run( buffalo.New( pocketbase.New rest.MustNewServer(`)
 )
 
-func readGoSource(root fs.FS) (*goSource, error) {
-	s := &goSource{root: root, packages: map[string]*goPackage{}, modules: map[string]string{}}
+func readGoSource(root fs.FS, tags ...string) (*goSource, error) {
+	s := &goSource{root: root, buildTags: tags, packages: map[string]*goPackage{}, modules: map[string]string{}}
 	return s, fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil, entry.IsDir() && skipped.MatchString(entry.Name()):
@@ -79,7 +80,7 @@ func (s *goSource) readFile(name string) error {
 		s.packages[path.Dir(name)] = pkg
 	}
 	file, _ := parser.ParseFile(token.NewFileSet(), name, string(source), parser.ImportsOnly) // the build reports mistakes
-	if pkg.mayMain = pkg.mayMain || file.Name.Name == "main"; !isBuilt(name, source) {
+	if pkg.mayMain = pkg.mayMain || file.Name.Name == "main"; !s.isBuilt(name, source) {
 		return nil
 	}
 	pkg.isMain = pkg.isMain || file.Name.Name == "main"
@@ -113,9 +114,10 @@ func (pkg *goPackage) readLine(line string) {
 	}
 }
 
-// isBuilt reports whether a file is compiled for Linux or WASI without further build tags.
-func isBuilt(name string, source []byte) bool {
+// isBuilt reports whether a file is compiled for Linux or WASI.
+func (s *goSource) isBuilt(name string, source []byte) bool {
 	c := build.Default
+	c.BuildTags = s.buildTags
 	c.OpenFile = func(string) (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(source)), nil }
 	return slices.ContainsFunc([][2]string{{"linux", "amd64"}, {"wasip1", "wasm"}}, func(system [2]string) bool {
 		c.GOOS, c.GOARCH, c.CgoEnabled = system[0], system[1], system[0] == "linux"

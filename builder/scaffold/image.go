@@ -19,6 +19,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 )
 
+// writtenDir gets the files whose text is in the Dockerfile.
+const writtenDir = "wasmatrix.files"
+
 var (
 	isDockerfile = regexp.MustCompile(`(?i)^(docker|container)file([._-].*)?$|\.dockerfile$`)
 	// aboutDockerfile matches files such as the grammar of a highlighter.
@@ -274,6 +277,9 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 		case unreadFile.MatchString(f.Path), (f.Source == "" || f.Made != "") && hostPath.MatchString(f.Path),
 			f.Source != "" && (programPath.MatchString(f.Path) || p.hasOnlyUnread(f.Source)),
 			l.shipped != "" && strings.Contains(f.Path+"/", "/node_modules/"), f.Source == "" && isBelow("/tmp", f.Path):
+		case f.Text != "" && dockerfile.Known(f.Path) && len(secretValues(image.Service.Secrets).in(f.Text)) == 0:
+			p.create(writtenDir+f.Path, f.Text)
+			mounts = appendNew(mounts, writtenDir+f.Path+":"+target)
 		case f.Made != "" && f.Source == "" && l.shipped == "" && p.hasReleased(image, f):
 			mounts = appendNew(mounts, path.Base(f.Made)+":"+target)
 			p.imageNotef("it gets %s from elsewhere, so the program gets the project's %s instead", f.Path, path.Base(f.Made))
@@ -412,7 +418,7 @@ func (p *project) noteMissingSettings() {
 		if !isCreated && !slices.ContainsFunc(p.files, func(mount string) bool {
 			source, target, _ := strings.Cut(mount, ":")
 			rest, ok := dockerfile.Below(target, name)
-			return ok && p.has(path.Join(source, rest))
+			return ok && (p.has(path.Join(source, rest)) || p.created[source] != "")
 		}) {
 			p.imageNotef("it names %s; unless the program creates that file, add \"FILE:%[1]s\" to `files`", name)
 		}

@@ -356,12 +356,43 @@ func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
 		},
 		"by generators that the image installs": {
 			files: sources{"Dockerfile": goStage + "RUN go install example.com/gen@v1 && go generate ./...\n" + goServer},
-			want:  `/.wasmatrix/bin:$PATH\" && go install example.com/gen@v1 && go generate ./..."`,
+			want:  `tools/bin:$PATH\" && GOBIN=\"$PWD/.wasmatrix/tools/bin\" go install example.com/gen@v1 && go generate ./..."`,
 		},
 		"by one of the image's programs": {
 			files: sources{"Dockerfile": goStage + "RUN go install a.io/dlv@v1 && go install -v a.io/gen/v2/...@v2.1.0\n" +
 				"RUN /go/bin/gen -o /s/api && gen db drop\n" + goServer},
 			want: "leaves out `gen db drop` … " + `go install a.io/gen/v2/...@v2.1.0 && gen -o api"`, not: "dlv",
+		},
+		"by global tools of npm": {
+			files: sources{"Dockerfile": goStage + "RUN npm i -g pnpm less less-plugin-a && lessc a.less a.css\n" + goServer},
+			want:  `npm_config_prefix=\"$PWD/.wasmatrix/tools\" && npm install -g less && npm install -g less-plugin-a && lessc a.less`,
+			not:   "pnpm",
+		},
+		"without the downloads of packages": {
+			files: sources{"Dockerfile": strings.Replace(uiStage, "RUN", "ENV A_SKIP_DOWNLOAD=1 B=1\nRUN", 1) + goStage + goServer +
+				"COPY --from=ui /ui/dist /www"},
+			want: `build: "export A_SKIP_DOWNLOAD=1 && (cd ui && npm install`,
+		},
+		"with packages that no step installs": {
+			files: sources{
+				"Dockerfile":      goStage + "RUN cd ui && npm run build\n" + goServer,
+				"ui/package.json": `{"devDependencies": {"vite": "1"}}`,
+			},
+			want: `build: "(cd ui && npm install && npm run build)"`,
+		},
+		"embedded with a tag": {
+			files: sources{
+				"Dockerfile": uiStage + goStage + "COPY --from=ui /ui/dist static\n" + strings.Replace(goServer, "-o", "-tags ui -o", 1),
+				"e.go":       "//go:build ui\n\n" + embedding,
+			},
+			want: `cp -R ./ui/dist/. ./static" build-tags: [ui]`,
+		},
+		"embedded with a tag of GoReleaser": {
+			files: sources{
+				"Dockerfile": "FROM alpine\nCOPY shop /\nCMD /shop", "e.go": "//go:build ui\n\npackage main\n//go:embed ui/dist",
+				".goreleaser.yml": "builds: [{flags: ['-tags=ui,netgo', '-ldflags={{ .A }}']}, {goos: [darwin], tags: [mac]}]",
+			},
+			want: `npm run build)" build-tags: [ui]`, not: "go build",
 		},
 		"by the script that writes it": {
 			files: sources{
@@ -449,6 +480,9 @@ func TestFilesOfAGoImage(t *testing.T) {
 				"config/a.yml": "", "conf/key": "", ".gitignore": "conf", "public/a": "", ".dockerignore": "public",
 			},
 			want: `the project's config instead … lacks /i18n, /conf, /public; … code - "config:/config" process`,
+		},
+		"computed flags": {
+			files: sources{"Dockerfile": goStage + strings.Replace(goServer, "-o", "$(flags) -o", 1)}, want: "computes build tags",
 		},
 		"finished binary of another name": {
 			files: sources{"docker/Dockerfile": "FROM scratch\nCOPY brand /\nENV A=1\nCMD /brand"},
@@ -594,6 +628,38 @@ func TestBuildHasTheProjectsOwnGenerators(t *testing.T) {
 			"package.json": `{"devDependencies": {"@lingui/cli": "1", "knip": "1"}, "scripts": {"check": "a && svelte-kit sync"}}`,
 			"web.js":       "", "tools/icons.py": "#!/usr/bin/env python3", "Dockerfile": nodeImage + "RUN " + run + "\nCMD node web",
 		}), `build: "`+want+`"`)
+	}
+}
+
+func TestAppGetsTheFilesThatItsDockerfileSpellsOut(t *testing.T) {
+	const file = "/etc/shop/c.ini"
+	for _, c := range []struct{ base, lines, want string }{
+		{"debian", `RUN echo 'a\nb' >c && echo $A >>c && cp c ` + file, "a\nb\n1\n"},
+		{"alpine", `RUN echo 'a\nb' >` + file, `a\nb` + "\n"},
+		{"alpine", `RUN printf 'a\n%s' $A >` + file, "a\n1"},
+		{"debian", "RUN cat <<END >" + file + "\na='$A'\nEND", "a='1'\n"},
+		{"debian", "COPY <<-END " + file + "\n\ta='$A \\$A'\nEND", "a='1 $A'\n"},
+		{"debian", "COPY <<'END' " + file + "\n\ta=$A\nEND", "\ta=$A\n"},
+		{"debian", "RUN echo 'echo $A >$1' >/w.sh && sh /w.sh " + file, "1\n"},
+		{"debian", "RUN echo a >>" + file, ""},
+		{"debian", "RUN echo $(date) >" + file, ""},
+		{"debian", "RUN node -v >" + file, ""},
+		{"debian", "RUN date | cat >" + file, ""},
+		{"debian", "RUN echo a >" + file + " && sed -i s/a/b/ " + file, ""},
+		{"debian", "ARG KEY\nRUN echo $KEY >" + file, ""},
+	} {
+		dir := writeProject(t, sources{
+			"go.mod": "module shop", "m.go": aServer, ".env": "KEY=sesame", "compose.yaml": "services: {a: {build: {args: [KEY]}}}",
+			"Dockerfile": goStage + strings.Replace(goServer, "alpine", c.base, 1) + "ENV A=1\n" + c.lines + "\n",
+		})
+		if _, err := Adopt(dir, Choices{}); err != nil {
+			t.Fatal(err)
+		}
+		text, _ := os.ReadFile(dir + "/" + writtenDir + file) // some are left out
+		app, _ := os.ReadFile(dir + "/wasmatrix.yaml")
+		if string(text) != c.want || strings.Contains(string(app), file+":"+file) != (c.want != "") {
+			t.Errorf("%s gives %q, and\n%s", c.lines, text, app)
+		}
 	}
 }
 

@@ -35,3 +35,15 @@ func TestLinksBringNoSecretsInAndNoBuildOut(t *testing.T) {
 	}
 	wantInOrder(t, string(text), `a link leads public/ui out of the project … C: "own"`)
 }
+
+func TestInitWritesNoFileThroughALink(t *testing.T) {
+	outside := t.TempDir()
+	dir := writeProject(t, composeCommon, sources{"Dockerfile": nodeImage + "RUN echo a >/keys\nCMD node web"})
+	if err := os.Symlink(outside, filepath.Join(dir, writtenDir)); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Adopt(dir, Choices{})
+	if written, _ := os.ReadDir(outside); err == nil || len(written) > 0 {
+		t.Errorf("init ends with %v, and has written %v", err, written)
+	}
+}

@@ -167,6 +167,11 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 		return nil, err
 	}
 	p.noteExamples()
+	for name := range p.created {
+		if p.resolve(name) != name {
+			return nil, invalid("init must write %s, but a link leads that path elsewhere; remove the link. Nothing was created", name)
+		}
+	}
 	var made creation
 	if err := p.writePrivateValues(&made, values); err != nil {
 		return nil, errors.Join(err, made.undo())
