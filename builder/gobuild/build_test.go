@@ -166,7 +166,7 @@ func TestFailuresSayWhatToDo(t *testing.T) {
 		"lock that does nothing": {
 			map[string]string{
 				"go.mod": withLock, "main.go": importing("example.com/lock"), "lock/go.mod": "module example.com/lock\n",
-				"lock/lock_linux.go": "package lock\n\nimport \"syscall\"\n\nvar _, _ = syscall.Flock, syscall.Stat_t{}.Atim\n",
+				"lock/lock_linux.go": "package lock\n\nimport \"syscall\"\n\nvar _, _ = syscall.Flock, syscall.Stat_t{}.Rdev\n",
 				"lock/other.go":      "//go:build !linux\n\npackage lock\n\n" + silentLock,
 			},
 			Process, []string{"Lock of package example.com/lock would silently do nothing"},

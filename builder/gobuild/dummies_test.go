@@ -33,7 +33,7 @@ func TestProcessGetsTheFilesForLinuxOrANote(t *testing.T) {
 			onLinux: flock + "; syscall.Fallocate(0, 0, 0, 0)", want: "dummy", note: "file locks",
 			declares: "func Lock() error { return syscall.ENOSYS }; func Unlock() error { return nil }",
 		},
-		"fails": {onLinux: flock + "; _ = syscall.Stat_t{}.Atim", want: "dummy", note: "file locks"},
+		"fails": {onLinux: flock + "; _ = syscall.Stat_t{}.Rdev", want: "dummy", note: "file locks"},
 	}
 	files, imports := map[string]string{"go.mod": goMod}, ""
 	for name, c := range cases {

@@ -26,10 +26,12 @@ var asOnLinux = map[string]string{
 	"github.com/shirou/gopsutil/v4/disk": "disk",
 }
 
-// otherDirent gives WASI's entry of a directory another name, since programs expect that of Linux.
-var otherDirent = strings.NewReplacer("type Dirent struct", "type WasmatrixDirent struct", "Dirent{}", "WasmatrixDirent{}")
+// linuxTypes gives WASI's entry of a directory another name, since programs expect that of Linux.
+// Stat_t gets Linux's fields behind those that the node writes.
+var linuxTypes = strings.NewReplacer("type Dirent struct", "type WasmatrixDirent struct", "Dirent{}", "WasmatrixDirent{}",
+	"\tCtime    uint64\n", "\tCtime uint64; Atim, Mtim, Ctim Timespec; Blksize int32; Blocks int64\n")
 
-func renameDirent(files overlay, p *program) error {
+func useLinuxTypes(files overlay, p *program) error {
 	for _, name := range []string{"syscall", "internal/poll", "os"} {
 		pkg := p.find(name)
 		if pkg == nil {
@@ -40,7 +42,7 @@ func renameDirent(files overlay, p *program) error {
 			return fmt.Errorf("read package %s: %w", name, err)
 		}
 		for file, source := range sources {
-			if changed := otherDirent.Replace(source); changed != source {
+			if changed := linuxTypes.Replace(source); changed != source {
 				files[file] = changed
 			}
 		}
@@ -50,7 +52,7 @@ func renameDirent(files overlay, p *program) error {
 
 // addLinuxCalls changes the packages in asOnLinux. It follows the stubs and the hooks.
 func addLinuxCalls(tool *toolchain, files overlay, p *program) error {
-	if err := renameDirent(files, p); err != nil {
+	if err := useLinuxTypes(files, p); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(asOnLinux)) {

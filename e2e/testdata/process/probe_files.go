@@ -48,6 +48,12 @@ func init() {
 		large, _ := list(8192)
 		return say(made, len(small), small[:4], kinds, slices.Equal(small, large), errOf(syscall.Getdents(999, make([]byte, 280))))
 	})
+	same("file-status-of-linux", func() string {
+		name := put(newDir()+"a", "text")
+		changed := os.Chtimes(name, time.Unix(5, 0), time.Unix(7, 8))
+		st := must(os.Stat(name)).Sys().(*syscall.Stat_t)
+		return say(changed, st.Mtim.Nano(), st.Atim.Sec > 0, st.Ctim.Sec > 0, st.Blksize > 0, st.Blocks*512 >= 4)
+	})
 	same("file-holes", func() string {
 		f, tail := must(os.Create(newDir()+"holes")), make([]byte, 3)
 		defer f.Close()

@@ -47,6 +47,8 @@ func WasmatrixComplete(st *Stat_t) {
 		FILETYPE_SOCKET_STREAM: S_IFSOCK, FILETYPE_SYMBOLIC_LINK: S_IFLNK | 0o777,
 	}[st.Filetype%8]
 	st.Uid, st.Gid = uint32(Getuid()), uint32(Getgid())
+	st.Atim, st.Mtim, st.Ctim = NsecToTimespec(int64(st.Atime)), NsecToTimespec(int64(st.Mtime)), NsecToTimespec(int64(st.Ctime))
+	st.Blksize, st.Blocks = 4096, int64(st.Size+4095)/4096*8
 }
 
 func Mkdir(path string, perm uint32) error {
