@@ -30,6 +30,8 @@ type Image struct {
 	// there is no command, or a script can't be followed. Given are then the script's arguments.
 	Server Command
 	Given  []string
+	// HasCommand says that there is more than an entrypoint, to which users might add arguments.
+	HasCommand bool
 	// Before are the other programs that the container starts.
 	Before  []Command
 	Volumes []string
@@ -410,6 +412,7 @@ func (r *reader) image(name string) *Image {
 		image.mkdir(dir)
 	}
 	c := Command{Args: slices.Concat(s.entrypoint, s.cmd), Dir: s.workdir, Env: s.env, unprivileged: s.unprivileged}
+	image.HasCommand = len(s.cmd) > 0
 	image.start(c, s.cmd)
 	image.setZone()
 	if c.Args = s.check; len(c.Args) > 0 {

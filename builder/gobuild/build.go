@@ -38,6 +38,8 @@ func Is(module string) bool {
 type Options struct {
 	// Tags are build tags, in addition to those of GOFLAGS.
 	Tags []string
+	// Variables have the form PACKAGE.NAME=VALUE. The linker sets them, as with its flag -X.
+	Variables []string
 	// Progress is called for each package that is not in Go's cache.
 	Progress func(done, all int, name string)
 	// Note is told how the module differs from a native build.
@@ -64,6 +66,9 @@ func Build(ctx context.Context, dir string, kind Kind, target string, opts *Opti
 		return err
 	}
 	tool.tags = append(tool.tags, opts.Tags...)
+	if err := tool.setVariables(opts.Variables); err != nil {
+		return err
+	}
 	files := overlay{}
 	if err := replaceDrivers(ctx, tool, files); err != nil {
 		return err

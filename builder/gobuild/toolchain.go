@@ -28,8 +28,10 @@ type toolchain struct {
 	command   string
 	env       []string
 	tags      []string                // those of GOFLAGS and of the options
+	linking   []string                // flags of the linker, with their quotes
 	compiling func(importPath string) // may be nil
 
+	flags      string // GOFLAGS
 	goroot     string
 	cache      string // of modules
 	modulePath string // of the main module
@@ -67,7 +69,7 @@ func findGo(ctx context.Context, dir, scratch string) (*toolchain, error) {
 	if env.GOWORK != "" && env.GOWORK != "off" {
 		t.manifest = env.GOWORK
 	}
-	t.tags = tagsIn(strings.Fields(env.GOFLAGS))
+	t.flags, t.tags = env.GOFLAGS, tagsIn(strings.Fields(env.GOFLAGS))
 	t.vendor = vendorOf(t.manifest, strings.Fields(env.GOFLAGS))
 	if t.cache = env.GOMODCACHE; t.inCache(env.GOROOT) {
 		return t, t.linkGoroot()
@@ -88,6 +90,26 @@ func tagsIn(flags []string) (tags []string) {
 		}
 	}
 	return tags
+}
+
+// setVariables makes the linker set some variables. The go command knows quotes, but no escapes.
+func (t *toolchain) setVariables(all []string) error {
+	for _, variable := range all {
+		quote := "'"
+		if strings.Contains(variable, quote) {
+			quote = `"`
+		}
+		switch name, _, hasValue := strings.Cut(variable, "="); {
+		case !hasValue || !strings.Contains(name, "."):
+			return invalid("build-variables: write each as PACKAGE.NAME=VALUE, such as main.version=1.2")
+		case strings.Contains(variable, quote):
+			return invalid("build-variables: the value of %s has both kinds of quotes, which Go can't pass on; remove one kind", name)
+		case strings.Contains(t.flags, "-ldflags"):
+			return invalid("build-variables would replace the -ldflags of GOFLAGS; use only one of them")
+		}
+		t.linking = append(t.linking, "-X", quote+variable+quote)
+	}
+	return nil
 }
 
 func vendorOf(manifest string, flags []string) string {
@@ -164,6 +186,9 @@ func (t *toolchain) runWith(ctx context.Context, files overlay, verb string, arg
 	}
 	if len(t.tags) > 0 {
 		args = append([]string{"-tags=" + strings.Join(t.tags, ",")}, args...)
+	}
+	if len(t.linking) > 0 {
+		args = append([]string{"-ldflags=" + strings.Join(t.linking, " ")}, args...)
 	}
 	return t.run(ctx, append([]string{verb, mode, "-overlay", index}, args...)...)
 }

@@ -150,9 +150,10 @@ func (p *project) findData() (unsure []string, _ error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	untracked := map[string]bool{}
+	untracked, anywhere := map[string]bool{}, map[string]bool{}
 	for line := range strings.Lines(string(text)) {
-		untracked[strings.Trim(line, "/* \r\n")] = true
+		name := strings.Trim(line, "/* \r\n")
+		untracked[name], anywhere[name] = true, anywhere[name] || line[0] != '/'
 	}
 	for _, name := range p.mounted {
 		untracked[name], p.mkdir = true, append(p.mkdir, p.guestPath(name))
@@ -167,7 +168,7 @@ func (p *project) findData() (unsure []string, _ error) {
 		case entry.Type().IsRegular() && isSQLite(p.local(name)):
 			p.Data = append(p.Data, name)
 		case !uploads && !dataName.MatchString(base), strings.HasPrefix(name, "dist/"), strings.HasPrefix(name, "build/"):
-		case untracked[name], (untracked[base] || uploads && entry.IsDir()) && !p.holds(name, codeName.MatchString):
+		case untracked[name], (anywhere[base] || uploads && entry.IsDir()) && !p.holds(name, codeName.MatchString):
 			if p.holds(name, func(file string) bool { return !strings.HasPrefix(path.Base(file), ".") }) {
 				p.Data = append(p.Data, name)
 			}

@@ -33,6 +33,7 @@ var (
 	// valueFlags are the flags of `go build` that take the next word as their value.
 	valueFlags = strings.Fields(`C o p asmflags buildmode compiler covermode coverpkg gccgoflags gcflags installsuffix ldflags mod
 		modfile overlay pgo pkgdir tags toolexec`)
+	linkedVariable = regexp.MustCompile(`-X[= ]\s*(?:'([^']*)'|"([^"]*)"|(\S+))`)
 	// linkingTags only keep the C library out of a native binary.
 	linkingTags = strings.Fields("netgo osusergo sqlite_omit_load_extension")
 )
@@ -200,8 +201,19 @@ func (i *goImage) takeFlags(p *project, program, file string) bool {
 	if experiment := b.env["GOEXPERIMENT"]; experiment != "" {
 		p.notef("%s: it builds with GOEXPERIMENT=%s; set that variable when you deploy", file, experiment)
 	}
-	if strings.Contains(b.flags["ldflags"], "-X") {
-		p.notef("%s: it sets variables with -ldflags -X; if the program needs them, set GOFLAGS when you deploy", file)
+	var computed []string
+	for _, m := range linkedVariable.FindAllStringSubmatch(b.flags["ldflags"], -1) {
+		variable := m[1] + m[2] + m[3]
+		name, _, _ := strings.Cut(variable, "=")
+		isSet := slices.ContainsFunc(p.linked, func(other string) bool { return strings.HasPrefix(other, name+"=") })
+		if !dockerfile.Known(variable) {
+			computed = append(computed, strings.ReplaceAll(path.Base(name), dockerfile.Unknown, "…"))
+		} else if !isSet && name != variable {
+			p.linked = append(p.linked, variable)
+		}
+	}
+	if computed != nil {
+		p.notef("%s: commands compute %s; if the program needs these variables, add them to `build-variables`", file, someOf(computed))
 	}
 	return true
 }

@@ -49,10 +49,13 @@ func readGoProject(base project, choices Choices) (*project, error) {
 		return nil, err
 	}
 	g.server = program{module: asModule(main), dir: "/", env: map[string]string{}}
-	if err := g.complete(main, g.chooseImage(main, choices.Dockerfile != "")); err != nil {
+	image := g.chooseImage(main, choices.Dockerfile != "")
+	if err := g.complete(main, image); err != nil {
 		return nil, invalid("%s", err)
 	}
-	g.guessSubcommand(main)
+	if image == nil || !image.HasCommand || image.binary() == "" {
+		g.guessSubcommand(main)
+	}
 	return &g.project, nil
 }
 
@@ -67,6 +70,7 @@ func (g *goProject) guessSubcommand(program string) {
 	})
 	if len(g.server.args) == 0 && len(commands) > 0 {
 		g.server.args = []string{slices.Min(commands)}
+		g.notef("the argument %s is a guess at the command that starts the server: check it", g.server.args[0])
 	}
 }
 

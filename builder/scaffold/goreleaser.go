@@ -12,15 +12,15 @@ import (
 	"github.com/wasmatrix/wasmatrix/builder/dockerfile"
 )
 
-var templateAction = regexp.MustCompile(`\{\{.*\}\}`)
+var templateAction = regexp.MustCompile(`\{\{.*?\}\}`)
 
 // goReleaserScript returns the commands with which a configuration of GoReleaser compiles programs
 // for Linux.
 func goReleaserScript(root fs.FS, name string) (script string) {
 	var config struct {
 		Builds []struct {
-			Builder, Dir, Main string
-			Goos, Flags, Tags  []string
+			Builder, Dir, Main         string
+			Goos, Flags, Tags, Ldflags []string
 		}
 	}
 	text, _ := fs.ReadFile(root, name) // GoReleaser reports mistakes
@@ -30,6 +30,9 @@ func goReleaserScript(root fs.FS, name string) (script string) {
 			continue
 		}
 		args := slices.Concat([]string{"go", "build", "-C", cmp.Or(b.Dir, "."), "-tags", strings.Join(b.Tags, ",")}, b.Flags)
+		if len(b.Ldflags) > 0 {
+			args = append(args, "-ldflags", strings.Join(b.Ldflags, " "))
+		}
 		args = append(args, cmp.Or(b.Main, "."))
 		for n, arg := range args {
 			args[n] = templateAction.ReplaceAllString(arg, dockerfile.Unknown)

@@ -159,6 +159,9 @@ func TestNodeServerStartsAsInItsImage(t *testing.T) {
 			files: sources{"package.json": `{"scripts": {"start": "node web", "build": "tsc"}, "dependencies": {"a": "1"}}`},
 			want:  `build: "npm install && npm run build"`, not: "before the deploy",
 		},
+		"source with the name of the data": {
+			files: sources{".gitignore": "/data/*", "src/data/a.json": ""}, want: "ignored: data/* data:", not: "src/data",
+		},
 		"highlighter":  {files: sources{"public/dockerfile.min.js": "hljs"}, want: `module: "other.js"`, not: "before FROM"},
 		"of a package": {files: sources{"node_modules/a/Dockerfile": nodeImage + "CMD node web"}, want: `module: "other.js"`},
 		"missing server": {
@@ -480,6 +483,23 @@ func TestFilesOfAGoImage(t *testing.T) {
 				"config/a.yml": "", "conf/key": "", ".gitignore": "conf", "public/a": "", ".dockerignore": "public",
 			},
 			want: `the project's config instead … lacks /i18n, /conf, /public; … code - "config:/config" process`,
+		},
+		"variables of the linker": {
+			files: sources{
+				"Dockerfile": goStage + strings.Replace(goServer, "-o", `-ldflags="-s -X main.a=1 -X=x/y.b=$(date) -X 'main.c=2 3'" -o`, 1),
+			},
+			want: `commands compute y.b; … build-variables: [main.a=1, "main.c=2 3"]`,
+		},
+		"command without a subcommand": {
+			files: sources{"Dockerfile": goStage + goServer, "c.go": `package main; var c = Command{Use: "serve"}`},
+			want:  `module: "."`, not: "args",
+		},
+		"only an entrypoint": {
+			files: sources{
+				"Dockerfile": goStage + strings.Replace(goServer, "CMD", "ENTRYPOINT", 1),
+				"c.go":       `package main; var c = Command{Use: "serve"}`,
+			},
+			want: "serve is a guess … args: [serve]",
 		},
 		"computed flags": {
 			files: sources{"Dockerfile": goStage + strings.Replace(goServer, "-o", "$(flags) -o", 1)}, want: "computes build tags",

@@ -50,6 +50,7 @@ type project struct {
 	steps   []program // they run before the server
 	builds  []buildLine
 	tags    []string
+	linked  []string // the build-variables
 	files   []string // as in the app file
 	mkdir   []string
 	volume  string   // "" stands for /
@@ -282,7 +283,8 @@ func stepSecret(app string, index int, variable string) string {
 
 // settings returns the rest of a component. The role is the line that makes it a server or a step.
 func (p *project) settings(of program, role string) string {
-	text, env := list("build-tags", p.tags)+p.withReferences(list("args", p.markSecrets(of.args...))), map[string]string{}
+	text, env := list("build-tags", p.tags), map[string]string{}
+	text += p.withReferences(list("build-variables", p.markSecrets(p.linked...)) + list("args", p.markSecrets(of.args...)))
 	maps.Copy(env, of.env)
 	if of.dir != "/" && p.deployed == "" || of.dir != projectDir && p.deployed != "" {
 		env["PWD"] = of.dir

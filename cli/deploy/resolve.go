@@ -217,6 +217,7 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 	case upload.IsProgram(req.Module):
 		program := upload.ProgramFor(req)
 		program.Script, program.Tags = r.source.Scripts[one.Name], one.Get("build-tags").Words
+		program.Variables = one.Get("build-variables").Words
 		if program.Workdir != "" {
 			r.workdirs[one.Name] = program.Workdir
 		}

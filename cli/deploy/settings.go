@@ -43,6 +43,7 @@ func Settings() []appfile.Setting {
 		{Name: "omit-env", Kind: appfile.List, Help: "variables of env files that the guest runs without, on purpose"},
 		{Name: "build", Kind: appfile.Script, Help: "a shell command that builds the component; deploy and dev run it after a change"},
 		{Name: "build-tags", Kind: appfile.List, Help: "build tags for a Go program, in addition to those of GOFLAGS"},
+		{Name: "build-variables", Kind: appfile.List, Help: "variables of a Go program, as PACKAGE.NAME=VALUE for -ldflags -X"},
 		{Name: "mkdir", Kind: appfile.List, Help: "absolute paths of directories that exist when the guest starts"},
 		{Name: "watch", Kind: appfile.List, Help: "files and directories whose changes make deploy and dev run build; by default, all"},
 		{
@@ -164,8 +165,10 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 
 // addForGuest checks the settings for guests that are no flags, and adds the directories of mkdir.
 func addForGuest(from appfile.Component, req *spec.Request) error {
-	if len(from.Get("build-tags").Words) > 0 && !gobuild.Is(req.Module) {
-		return errors.New("build-tags needs the directory of a Go program as the module")
+	for _, setting := range []string{"build-tags", "build-variables"} {
+		if len(from.Get(setting).Words) > 0 && !gobuild.Is(req.Module) {
+			return errors.New(setting + " needs the directory of a Go program as the module")
+		}
 	}
 	empty := spec.Directory{Path: "/"}
 	for _, dir := range from.Get("mkdir").Words {

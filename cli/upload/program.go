@@ -27,8 +27,8 @@ type Program struct {
 	Path string
 	// Kind is how it runs. For a script, only [gobuild.Process] matters.
 	Kind gobuild.Kind
-	// Tags are the build tags of a Go program.
-	Tags []string
+	// Tags and Variables are those of [gobuild.Options].
+	Tags, Variables []string
 	// Project is the directory from which a process loads its modules, or "".
 	Project string
 	// Workdir is the directory in which a Node.js process starts, or "" for the usual one.
@@ -102,7 +102,7 @@ func (b *Builder) Open(ctx context.Context, c *client.Client, p Program) (_ *Fil
 		fmt.Fprintf(c.IO.Err, "building %s with Go\n", output.Clean(p.Path))
 		progress := c.IO.Progress()
 		err = gobuild.Build(ctx, p.Path, p.Kind, target, &gobuild.Options{
-			Tags: p.Tags,
+			Tags: p.Tags, Variables: p.Variables,
 			Progress: func(done, all int, name string) {
 				progress.Show("compiled %d of about %d packages: %s", done, all, name)
 			},
