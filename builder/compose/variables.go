@@ -35,7 +35,8 @@ var (
 	// plainValue matches the words and paths that are no secrets, unless their variable says so.
 	plainValue   = regexp.MustCompile(`^(.{0,7}|[a-z/._-]*)$`)
 	variableName = regexp.MustCompile(`^\w+$`)
-	hostVariable = regexp.MustCompile(`(?i)(host(name)?s?|addr(ess)?|server|endpoint|url)$`)
+	// namesNoHost matches the variables whose value only happens to be the name of a service.
+	namesNoHost = regexp.MustCompile(`(?i)(name|user|pass(word)?|db|database|type|driver|dialect|client|engine|backend|store)$`)
 	// hostInText matches a host in a URL or in a connection string, or with a port.
 	hostInText = regexp.MustCompile(`(?:@|//(?:[^/@]*@)?|(?i:host|server)=|tcp\()([\w.-]+)|^([\w.-]+):\d+$`)
 )
@@ -139,8 +140,9 @@ func (s *Service) takeLinks(p *project, own string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		value := s.Env[name]
 		hosts := hostInText.FindAllStringSubmatch(value, -1)
+		mayBeHost := strings.Contains(strings.ToUpper(name), "HOST") || !namesNoHost.MatchString(name)
 		isNamed := func(other string) bool {
-			return other != own && (value == other && hostVariable.MatchString(name) ||
+			return other != own && (value == other && mayBeHost ||
 				slices.ContainsFunc(hosts, func(m []string) bool { return m[1]+m[2] == other }))
 		}
 		if slices.ContainsFunc(p.ServiceNames(), isNamed) {

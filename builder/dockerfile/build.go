@@ -50,13 +50,16 @@ type Copy struct {
 // PackageManagers are those of Node.js.
 var PackageManagers = strings.Fields("npm pnpm yarn bun")
 
-var interpreters = strings.Fields("node python python3 ruby perl")
+var interpreters = strings.Fields("python python3 ruby perl")
 
 var (
 	// BuildTool matches the commands of well-known compilers and bundlers.
 	BuildTool = regexp.MustCompile(`^(tsc|tsc-alias|tsup|babel|swc|esbuild|rollup|webpack|gulp|grunt|sass|postcss|tailwindcss|` +
 		`(ncc|nest|vite|next|nuxt|nuxi|astro|ng|parcel|turbo|nx|lerna) (run )?build|prisma generate)( |$)`)
 	buildName = regexp.MustCompile(`^(build|compile|bundle|generate)\b`)
+	// saysBuild matches the commands of other tools whose words show that they generate files.
+	saysBuild = regexp.MustCompile(`^(\S*(build|gen\b|generat|compile|bundle|patch-|bindata)\S*|` +
+		`\S+ (build|compile|bundle|gen|generate|codegen|extract)|lessc|statik|stuffbin|swag|svelte-kit sync)( |$)`)
 	// harmfulTool matches the commands of tools that change a database or the machine, delete files,
 	// publish, or never end.
 	harmfulTool = regexp.MustCompile(`\b(db|drop|reset|install\S*|config set|rimraf|rm|del|\w*clean\w*|release|vercel|netlify|` +
@@ -143,8 +146,8 @@ func (s *stage) addStep(c Command) {
 	}
 }
 
-// kindOf keeps the project's own tools, and no program of the system. In an image, such a program
-// works on a copy. In the project, `git clean` or `gzip` would destroy the user's files.
+// kindOf keeps only the steps that seem to build. In an image, a step works on a copy. In the
+// project, `git clean`, `gzip` or `goose up` would change the user's files or database.
 func (s *stage) kindOf(c Command) Kind {
 	name, words := path.Base(c.Args[0]), operandsOf(c.Args[1:], managerOptions)
 	if name == "npm" {
@@ -161,11 +164,13 @@ func (s *stage) kindOf(c Command) Kind {
 		return Builds
 	case slices.ContainsFunc(s.tools, func(t Tool) bool { return t.has(name) }),
 		strings.HasPrefix(c.Args[0], "./") && s.isScript(absolute(c.Dir, c.Args[0])):
-		return kindOfTool(name + " " + line)
+		return kindOfGenerator(name + " " + line)
 	case name == "node" && packageFile.MatchString(verb):
 		return m.kindOfBinary(strings.TrimSpace(packageFile.FindStringSubmatch(verb)[1] + " " + task))
-	case slices.Contains(interpreters, name) && verb != "" && s.source(absolute(c.Dir, verb)) != "":
+	case name == "node" && verb != "" && s.source(absolute(c.Dir, verb)) != "":
 		return kindOfTask(line)
+	case slices.Contains(interpreters, name) && verb != "" && s.source(absolute(c.Dir, verb)) != "":
+		return kindOfGenerator(line)
 	case !isPackage, slices.ContainsFunc(c.Args, notForProject.MatchString):
 	case isManager && (slices.Contains([]string{"install", "i", "ci", "clean-install"}, line) ||
 		name == "yarn" && (line == "" || strings.HasPrefix(line, "workspaces focus"))):
@@ -181,10 +186,10 @@ func (s *stage) kindOf(c Command) Kind {
 	case isManager && name != "npm" && (m.Scripts[verb] != "" && verb != "version" || buildName.MatchString(verb) ||
 		BuildTool.MatchString(line) || strings.HasPrefix(line, "workspaces foreach ")):
 		return kindOfTask(line)
-	case isManager && name != "npm":
+	case isManager && name != "npm" && saysBuild.MatchString(line):
 		return m.kindOfBinary(line)
 	case strings.Contains(c.Args[0], "node_modules/.bin/"):
-		return kindOfTool(name + " " + line)
+		return kindOfGenerator(name + " " + line)
 	case BuildTool.MatchString(name + " " + line):
 		return Builds
 	}
@@ -205,10 +210,18 @@ func kindOfTool(line string) Kind {
 	return kindOfTask(line)
 }
 
+// kindOfGenerator is for programs that may as well change the user's database or sources.
+func kindOfGenerator(line string) Kind {
+	if line = strings.ReplaceAll(line, "_", "-"); BuildTool.MatchString(line) || saysBuild.MatchString(line) {
+		return kindOfTool(line)
+	}
+	return Other
+}
+
 // isScript reports whether a file of the project names its interpreter.
 func (t *tree) isScript(name string) bool {
 	text, err := t.read(name)
-	return err == nil && strings.HasPrefix(text, "#!") && !strings.Contains(name, "/node_modules/")
+	return err == nil && strings.HasPrefix(text, "#!") && t.source(name) != "" && !strings.Contains(name, "/node_modules/")
 }
 
 // manifest is a package.json.
@@ -229,7 +242,7 @@ func (m manifest) kindOfBinary(line string) Kind {
 	tool, _, _ := strings.Cut(line, " ")
 	isOwn := false
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(m.Dependencies)), maps.Keys(m.DevDependencies)) {
-		isOwn = isOwn || name == tool || name == tool+"-cli" || strings.HasPrefix(name, "@"+tool+"/")
+		isOwn = isOwn || name == tool+"-cli" || strings.HasPrefix(name, "@"+tool+"/")
 	}
 	for _, script := range m.Scripts {
 		isOwn = isOwn || strings.Contains(" && "+script+" ", " && "+tool+" ")
@@ -237,8 +250,10 @@ func (m manifest) kindOfBinary(line string) Kind {
 	switch {
 	case BuildTool.MatchString(line):
 		return kindOfTask(line)
-	case isOwn:
+	case m.Dependencies[tool]+m.DevDependencies[tool] != "":
 		return kindOfTool(line)
+	case isOwn:
+		return kindOfGenerator(line)
 	}
 	return Other
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // required stands for the value of a variable that the user has yet to give.
-const required = Unknown + "?"
+const required = Unknown + "\u2060" // invisible in a note
 
 // applyService changes a stage as the options of a container do.
 func (i *Image) applyService(to *stage) {

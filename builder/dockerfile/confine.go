@@ -83,6 +83,7 @@ func (s *shell) parse(script string) (*syntax.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.spelling.check(file, script)
 	s.expansions += confine(file)
 	return file, nil
 }

@@ -207,7 +207,7 @@ func (r *reader) follow(i instruction, home string) error {
 		r.mkdir(r.workdir)
 	case "COPY", "ADD":
 		before := slices.Clone(r.Files)
-		if text, ok := i.document(vars); ok && !r.isDir(absolute(r.workdir, words[len(words)-1])) {
+		if text, ok := i.document(); ok && !r.isDir(absolute(r.workdir, words[len(words)-1])) {
 			r.writeText(absolute(r.workdir, words[len(words)-1]), text)
 			break
 		}
@@ -259,7 +259,7 @@ func (r *reader) follow(i instruction, home string) error {
 
 func (r *reader) begin(words []string) {
 	s := &stage{tree: tree{project: r.context.project}, args: variables{}, env: variables{}, workdir: "/"}
-	s.hasDash = !strings.Contains(words[0], "alpine") && !strings.Contains(words[0], "busybox")
+	s.hasDash = debianImage.MatchString(words[0]) && !strings.Contains(words[0], "alpine")
 	if base := r.find(words[0]); base != nil {
 		*s = *base
 		s.tree, s.volumes, s.ports = base.clone(), slices.Clone(base.volumes), slices.Clone(base.ports)
@@ -347,7 +347,7 @@ func (s *stage) run(args []string, vars variables) error {
 	if len(args) == 0 {
 		return nil
 	}
-	sh := &shell{tree: &s.tree, step: s.addStep, isDash: s.hasDash}
+	sh := &shell{tree: &s.tree, step: s.addStep, spelling: spelling{isDash: s.hasDash && args[0] == "/bin/sh"}}
 	return sh.evaluate(Command{Args: args, Dir: s.workdir, Env: vars, unprivileged: s.unprivileged})
 }
 

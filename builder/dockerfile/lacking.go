@@ -39,6 +39,7 @@ func (t *tree) exclude(before []File, patterns []string, vars variables) {
 // rebuild notes a build. It may create removed directories again, and its usual outputs.
 func (t *tree) rebuild() {
 	t.HasUnnamedBuilds = true
+	t.forgetTexts(func(name string) bool { return !t.isOutside(name) })
 	for n, f := range t.Files {
 		var kept gaps
 		for line := range strings.Lines(f.gaps.removed) {

@@ -112,29 +112,6 @@ func (i *instruction) command() []string {
 	return []string{"/bin/sh", "-c", strings.Join(lines, "\n")}
 }
 
-// document returns the text that COPY copies, and reports whether it has exactly one here-document.
-func (i *instruction) document(vars variables) (text string, ok bool) {
-	words, _ := i.list()
-	if len(words) != 2 || !hereDocument.MatchString(words[0]) {
-		return "", false
-	}
-	for _, line := range i.documents[:len(i.documents)-1] {
-		if strings.HasPrefix(words[0], "<<-") {
-			line = strings.TrimLeft(line, "\t")
-		}
-		text += line + "\n"
-	}
-	if strings.ContainsAny(words[0], `"'`) {
-		return text, true
-	}
-	return piece.ReplaceAllStringFunc(text, func(p string) string {
-		if p == `\$` || p == `\\` || len(p) > 1 && p[0] == '$' {
-			return vars.substitute(p)
-		}
-		return p
-	}), true
-}
-
 func cutWord(text string) (first, rest string) {
 	text = strings.TrimSpace(text)
 	if n := strings.IndexFunc(text, unicode.IsSpace); n >= 0 {

@@ -42,6 +42,7 @@ func (s *shell) start(ctx context.Context, c Command, out io.Writer) error {
 	if script, args, ok := s.scriptOf(c); ok {
 		return s.interpret(ctx, c, script, args, out)
 	}
+	s.noteProgram(c)
 	if name == "make" && s.make(ctx, c) {
 		return nil
 	}
@@ -49,11 +50,11 @@ func (s *shell) start(ctx context.Context, c Command, out io.Writer) error {
 		s.wait()
 	}
 	answer, ok := answerOf(c)
-	switch _, toFile := out.(*device); {
+	switch {
 	case ok && answer == "":
 		return interp.ExitStatus(1)
-	case ok && !toFile: // the answer is only good enough for a test
-	case ok, s.apply(c), slices.Contains(harmless, name),
+	case ok:
+	case s.apply(c), slices.Contains(harmless, name),
 		name == "find" && (slices.Contains(c.Args, "chown") || slices.Contains(c.Args, "chmod")):
 		answer = Unknown
 	default:

@@ -63,11 +63,11 @@ type shell struct {
 
 	// step gets the commands of a build, while the tree is as they see it. It is nil at run time.
 	step     func(Command)
-	isDash   bool // its echo replaces escapes
 	commands []Command
 	scopes   []*scope
 	created  []string // missing files that recorded commands name, and so probably create
 	output   lastLine
+	spelling spelling
 }
 
 var (
@@ -157,8 +157,8 @@ func (s *shell) call(ctx context.Context, args []string) ([]string, error) {
 		return slices.Compact([]string{name, last}), nil
 	case name == "set":
 		return withKnownOptions(args), nil
-	case name == "echo" && s.isDash:
-		return slices.Insert(args, 1, "-e"), nil
+	case name == "echo" && s.step != nil:
+		return s.echoOf(args), nil
 	case name == "cat" && len(args) == 1 && h.Stdin != nil && s.step != nil: // a here-document
 		text, err := io.ReadAll(io.LimitReader(h.Stdin, maxScript+1))
 		return []string{"printf", "%s", string(text)}, err
@@ -253,25 +253,6 @@ func (s *shell) open(ctx context.Context, name string, flag int, _ os.FileMode) 
 		s.create(file, absolute(h.Dir, name), flag&os.O_APPEND != 0)
 	}
 	return file, s.spend(h.Env) // a statement may have only a redirection
-}
-
-// create notes that a script writes a file. During a build, it keeps the text.
-func (s *shell) create(file *device, name string, appends bool) {
-	var text strings.Builder
-	if appends {
-		text.WriteString(cmp.Or(s.textOf(name), Unknown)) // the base image may have the file
-	}
-	s.write(name)
-	if s.step == nil {
-		file.isSettings = settingsName.MatchString(name)
-		return
-	}
-	file.Writer = &text
-	file.closed = func() {
-		if s.Has(name) {
-			s.writeText(name, text.String())
-		}
-	}
 }
 
 func (s *shell) stat(_ context.Context, name string, _ bool) (fs.FileInfo, error) {

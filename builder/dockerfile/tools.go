@@ -2,6 +2,7 @@ package dockerfile
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,12 +16,17 @@ type Tool struct {
 	IsGo    bool // or else from npm
 }
 
-// notForBuilds has the packages of npm that users have themselves, or that only start servers.
-var notForBuilds = append(strings.Fields("corepack n node-gyp pm2"), PackageManagers...)
+var (
+	// packageName matches no path, and no URL, which may have a token.
+	packageName = regexp.MustCompile(`^[\w@][\w@./~^+-]*$`)
+	// notForBuilds matches the tools that users have themselves, and those for servers and checks.
+	notForBuilds = regexp.MustCompile(`(^|/)(npm|pnpm|yarn|bun|corepack|n|node-gyp|pm2|forever|nodemon|(http-)?server?|playwright|` +
+		`air|dlv|[\w-]*lint|goose|migrate)(@|$)`)
+)
 
 func toolsInstalledBy(c Command) (all []Tool) {
-	words := operandsOf(c.Args, managerOptions+" -tags -ldflags")
-	if len(words) < 3 || !Known(words...) {
+	words := operandsOf(c.Args, managerOptions+" -ldflags")
+	if len(words) < 3 || slices.Contains(c.Args, "-tags") {
 		return nil
 	}
 	isGlobal := slices.Contains(c.Args, "-g") || slices.Contains(c.Args, "--global")
@@ -31,9 +37,8 @@ func toolsInstalledBy(c Command) (all []Tool) {
 		return nil
 	}
 	for _, pkg := range words[2:] {
-		name, _, hasVersion := strings.Cut(pkg, "@")
-		isNpm := isGlobal && slices.Contains(PackageManagers, words[0]) && !slices.Contains(notForBuilds, name)
-		if isGo := words[0] == "go" && hasVersion; (isGo || isNpm) && strings.IndexAny(pkg, "./") != 0 {
+		isGo, isNpm := words[0] == "go" && strings.Contains(pkg, "@"), isGlobal && slices.Contains(PackageManagers, words[0])
+		if (isGo || isNpm) && packageName.MatchString(pkg) && !notForBuilds.MatchString(pkg) {
 			all = append(all, Tool{pkg, isGo})
 		}
 	}

@@ -265,28 +265,12 @@ func (t *tree) write(name string) {
 	}
 }
 
-// writeText is like write, and notes the content if the project doesn't have the file.
-func (t *tree) writeText(name, text string) {
-	if t.source(name) != "" || !Known(text) || len(text) > maxScript {
-		t.write(name)
-		return
-	}
-	t.add(File{Path: name, Made: name, Text: text})
-}
-
-// textOf returns the Text of a file.
-func (t *tree) textOf(name string) string {
-	for _, f := range slices.Backward(t.Files) {
-		if f.Path == name {
-			return f.Text
-		}
-	}
-	return ""
-}
-
 func (t *tree) add(f File) {
 	if len(t.Files) <= maxFiles {
 		isReplaced := func(old File) bool { return old == f || old.Path == f.Path && !old.IsDir && !old.mayBeDir() }
+		if f.Source+f.Made != "" {
+			t.forgetTexts(func(name string) bool { return strings.HasPrefix(name, strings.TrimSuffix(f.Path, "/")+"/") })
+		}
 		t.Files = append(slices.DeleteFunc(t.Files, isReplaced), f)
 		for n, link := range t.Files {
 			if link.linksTo == f.Path && f.linksTo == "" {

@@ -37,9 +37,9 @@ configs: {d: {file: d.json}, e: {content: text}}`},
 		},
 		"variables for other services": {
 			files: sources{
-				"docker-compose.yml": service + "    environment: [DB_HOST=db, DB_USER=a, URL=pg://a@db/a, NAME=db, B=db:1]",
+				"docker-compose.yml": service + "    environment: [DB_HOST=db, DB_USER=a, URL=pg://a@db/a, NAME=db, B=db:1, C=db]",
 			},
-			want: `addresses in B, DB_HOST, URL … env: A: "0" DB_USER: "a" NAME: "db" … app-secrets: [B, DB_HOST, URL] … ` +
+			want: `addresses in B, C, DB_HOST, URL … env: A: "0" DB_USER: "a" NAME: "db" … app-secrets: [B, C, DB_HOST, URL] … ` +
 				"deploy --env-file " + ProductionEnvFile,
 		},
 		"address that a script derives": {

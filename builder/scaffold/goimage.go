@@ -202,18 +202,19 @@ func (i *goImage) takeFlags(p *project, program, file string) bool {
 		p.notef("%s: it builds with GOEXPERIMENT=%s; set that variable when you deploy", file, experiment)
 	}
 	var computed []string
-	for _, m := range linkedVariable.FindAllStringSubmatch(b.flags["ldflags"], -1) {
-		variable := m[1] + m[2] + m[3]
-		name, _, _ := strings.Cut(variable, "=")
-		isSet := slices.ContainsFunc(p.linked, func(other string) bool { return strings.HasPrefix(other, name+"=") })
-		if !dockerfile.Known(variable) {
-			computed = append(computed, strings.ReplaceAll(path.Base(name), dockerfile.Unknown, "…"))
-		} else if !isSet && name != variable {
-			p.linked = append(p.linked, variable)
+	flags := secretValues(i.Service.Secrets).replace(b.flags["ldflags"], dockerfile.Unknown+"%.0s")
+	for _, m := range slices.Backward(linkedVariable.FindAllStringSubmatch(flags, -1)) { // the last value counts
+		name, value, _ := strings.Cut(m[1]+m[2]+m[3], "=")
+		switch {
+		case slices.ContainsFunc(p.linked, func(other string) bool { return strings.HasPrefix(other, name+"=") }):
+		case !dockerfile.Known(name, value), value == "": // of a variable that only a real build has
+			computed = slices.Insert(computed, 0, strings.ReplaceAll(path.Base(name), dockerfile.Unknown, "…"))
+		default:
+			p.linked = slices.Insert(p.linked, 0, name+"="+value)
 		}
 	}
 	if computed != nil {
-		p.notef("%s: commands compute %s; if the program needs these variables, add them to `build-variables`", file, someOf(computed))
+		p.notef("%s: init can't take the values of %s; if the program needs these variables, add them to `build-variables`", file, someOf(computed))
 	}
 	return true
 }

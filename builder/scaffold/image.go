@@ -277,7 +277,7 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 		case unreadFile.MatchString(f.Path), (f.Source == "" || f.Made != "") && hostPath.MatchString(f.Path),
 			f.Source != "" && (programPath.MatchString(f.Path) || p.hasOnlyUnread(f.Source)),
 			l.shipped != "" && strings.Contains(f.Path+"/", "/node_modules/"), f.Source == "" && isBelow("/tmp", f.Path):
-		case f.Text != "" && dockerfile.Known(f.Path) && len(secretValues(image.Service.Secrets).in(f.Text)) == 0:
+		case f.Text != "" && dockerfile.Known(f.Path) && p.mayRead(target):
 			p.create(writtenDir+f.Path, f.Text)
 			mounts = appendNew(mounts, writtenDir+f.Path+":"+target)
 		case f.Made != "" && f.Source == "" && l.shipped == "" && p.hasReleased(image, f):
@@ -322,6 +322,16 @@ func (p *project) takeFiles(image *dockerfile.Image, l layout) {
 	if missing != nil {
 		p.imageNotef("the project lacks %s; if the program reads these paths, create them, and add them to `files`", someOf(missing))
 	}
+}
+
+// mayRead reports whether the server names a file or its directory, or has the file in its own.
+// Hidden files are those of tools.
+func (p *project) mayRead(file string) bool {
+	dir := path.Dir(file)
+	return !strings.Contains(file, "/.") && (dir == p.server.dir || p.server.dir != "/" && isBelow(p.server.dir, file) ||
+		slices.ContainsFunc(p.values(), func(value string) bool {
+			return strings.HasSuffix(value, file) || dir != "/" && strings.HasSuffix(strings.TrimSuffix(value, "/"), dir)
+		}))
 }
 
 // standsForBuild reports whether a whole build can be mounted in place of a pattern for its files.

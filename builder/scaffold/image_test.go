@@ -486,9 +486,10 @@ func TestFilesOfAGoImage(t *testing.T) {
 		},
 		"variables of the linker": {
 			files: sources{
-				"Dockerfile": goStage + strings.Replace(goServer, "-o", `-ldflags="-s -X main.a=1 -X=x/y.b=$(date) -X 'main.c=2 3'" -o`, 1),
+				"Dockerfile": goStage + strings.Replace(goServer, "-o", `-ldflags="-X main.a=0 -X main.a=1 -X=x/y.b=$(date) -X main.d=$D \
+					-X 'main.c=2 3'" -o`, 1),
 			},
-			want: `commands compute y.b; … build-variables: [main.a=1, "main.c=2 3"]`,
+			want: `values of y.b, main.d; … build-variables: [main.a=1, "main.c=2 3"]`,
 		},
 		"command without a subcommand": {
 			files: sources{"Dockerfile": goStage + goServer, "c.go": `package main; var c = Command{Use: "serve"}`},
@@ -519,26 +520,32 @@ func TestFilesOfAGoImage(t *testing.T) {
 
 func TestBuildChangesNothingOutsideOfTheProject(t *testing.T) {
 	for run, want := range map[string]string{
-		"npm i -g pnpm":                     "leaves out `npm i -g pnpm`",
-		"npm config set a b":                "leaves out `npm config set a`",
-		"yarn config set a b":               "leaves out `yarn config set a`",
-		"npx browser db drop":               "leaves out `npx browser db drop`",
-		"yarn browser clean":                "leaves out `yarn browser clean`",
-		"node_modules/.bin/rimraf src":      "leaves out `node_modules/.bin/rimraf src`",
-		"git clean -fd && gzip web.js":      "leaves out `git clean`, `gzip web.js`",
-		"node web.js & sleep 1":             "leaves out `node web.js`",
-		"pnpm setup":                        "leaves out `pnpm setup`",
-		"curl https://example.com/a | sh":   "leaves out `curl https://example.com/a`, `sh`",
-		"npx browser install":               "leaves out `npx browser install`",
-		"npx stranger":                      "leaves out `npx stranger`",
-		"npm run db:migrate && npm test":    "leaves out `npm run db:migrate`, `npm test`",
-		"npx tsc --outDir /usr/lib/a":       "leaves out `npx tsc /usr/lib/a`",
-		"npx tsc -o../a":                    "leaves out `npx tsc`",
-		"npx tsc --outDir=../a":             "leaves out `npx tsc`",
-		"npx tsc --baseDir /a":              "leaves out `npx tsc /a`",
-		"cd /opt && npm install":            "leaves out `npm install`",
-		"apk add curl=8.1 ffmpeg":           "it installs ffmpeg;",
-		"rm -rf /etc/a old && cp web.js /a": `"web.js:/a"`,
+		"npm i -g pnpm":                      "leaves out `npm i -g pnpm`",
+		"npm config set a b":                 "leaves out `npm config set a`",
+		"yarn config set a b":                "leaves out `yarn config set a`",
+		"npx browser db drop":                "leaves out `npx browser db drop`",
+		"yarn browser clean":                 "leaves out `yarn browser clean`",
+		"node_modules/.bin/rimraf src":       "leaves out `node_modules/.bin/rimraf src`",
+		"yarn browser --write .":             "leaves out `yarn browser .`",
+		"yarn config delete a":               "leaves out `yarn config delete a`",
+		"python3 web.js":                     "leaves out `python3 web.js`",
+		"npm i -g terser && terser web.js":   "leaves out `npm i -g terser`, `terser web.js`",
+		"go install a.io/dbm@v1 && dbm up":   "`dbm up`",
+		"npm i -g https://t@a.io/gen && gen": "`gen`",
+		"git clean -fd && gzip web.js":       "leaves out `git clean`, `gzip web.js`",
+		"node web.js & sleep 1":              "leaves out `node web.js`",
+		"pnpm setup":                         "leaves out `pnpm setup`",
+		"curl https://example.com/a | sh":    "leaves out `curl https://example.com/a`, `sh`",
+		"npx browser install":                "leaves out `npx browser install`",
+		"npx stranger":                       "leaves out `npx stranger`",
+		"npm run db:migrate && npm test":     "leaves out `npm run db:migrate`, `npm test`",
+		"npx tsc --outDir /usr/lib/a":        "leaves out `npx tsc /usr/lib/a`",
+		"npx tsc -o../a":                     "leaves out `npx tsc`",
+		"npx tsc --outDir=../a":              "leaves out `npx tsc`",
+		"npx tsc --baseDir /a":               "leaves out `npx tsc /a`",
+		"cd /opt && npm install":             "leaves out `npm install`",
+		"apk add curl=8.1 ffmpeg":            "it installs ffmpeg;",
+		"rm -rf /etc/a old && cp web.js /a":  `"web.js:/a"`,
 	} {
 		got := adoptFiles(t, sources{
 			"package.json": `{"dependencies": {"browser": "1", "config": "1"}}`, "web.js": "",
@@ -639,14 +646,13 @@ func TestBuildHasTheProjectsOwnGenerators(t *testing.T) {
 	for run, want := range map[string]string{
 		"npx lingui extract":        "npx --no-install lingui extract",
 		"yarn svelte-kit sync":      "yarn svelte-kit sync",
-		"pnpm knip":                 "pnpm knip",
-		"node_modules/.bin/any a":   "npx --no-install any a",
-		"python3 tools/icons.py":    "python3 tools/icons.py",
-		"./tools/icons.py -o icons": "./tools/icons.py -o icons",
+		"node_modules/.bin/a-gen a": "npx --no-install a-gen a",
+		"python3 gen_icons.py":      "python3 gen_icons.py",
+		"./gen_icons.py -o icons":   "./gen_icons.py -o icons",
 	} {
 		wantInOrder(t, adoptFiles(t, sources{
-			"package.json": `{"devDependencies": {"@lingui/cli": "1", "knip": "1"}, "scripts": {"check": "a && svelte-kit sync"}}`,
-			"web.js":       "", "tools/icons.py": "#!/usr/bin/env python3", "Dockerfile": nodeImage + "RUN " + run + "\nCMD node web",
+			"package.json": `{"devDependencies": {"@lingui/cli": "1"}, "scripts": {"check": "a && svelte-kit sync"}}`,
+			"web.js":       "", "gen_icons.py": "#!/usr/bin/env python3", "Dockerfile": nodeImage + "RUN " + run + "\nCMD node web",
 		}), `build: "`+want+`"`)
 	}
 }
@@ -654,23 +660,33 @@ func TestBuildHasTheProjectsOwnGenerators(t *testing.T) {
 func TestAppGetsTheFilesThatItsDockerfileSpellsOut(t *testing.T) {
 	const file = "/etc/shop/c.ini"
 	for _, c := range []struct{ base, lines, want string }{
-		{"debian", `RUN echo 'a\nb' >c && echo $A >>c && cp c ` + file, "a\nb\n1\n"},
-		{"alpine", `RUN echo 'a\nb' >` + file, `a\nb` + "\n"},
-		{"alpine", `RUN printf 'a\n%s' $A >` + file, "a\n1"},
-		{"debian", "RUN cat <<END >" + file + "\na='$A'\nEND", "a='1'\n"},
-		{"debian", "COPY <<-END " + file + "\n\ta='$A \\$A'\nEND", "a='1 $A'\n"},
+		{"debian", `RUN echo 'a\nb' >c && echo '$A' >>c && chmod 600 c && cp c ` + file, "a\nb\n$A\n"},
+		{"alpine", `RUN echo -e 'a\nb' >` + file, "a\nb\n"},
+		{"alpine", `RUN printf 'a\n%s' 1 >` + file, "a\n1"},
+		{"debian", "RUN cat <<'END' >" + file + "\na='$A'\nEND", "a='$A'\n"},
+		{"debian", "COPY <<-END " + file + "\n\ta=1\nEND", "a=1\n"},
 		{"debian", "COPY <<'END' " + file + "\n\ta=$A\nEND", "\ta=$A\n"},
-		{"debian", "RUN echo 'echo $A >$1' >/w.sh && sh /w.sh " + file, "1\n"},
+		{"debian", "RUN echo 'echo 1 >" + file + "' >/w.sh && sh /w.sh", "1\n"},
+
+		{"ubi9", `RUN echo 'a\nb' >` + file, ""},
+		{"debian", `RUN bash -c "echo 'a\nb'" >` + file, ""},
+		{"debian", `RUN echo 'a\"b' >` + file, ""},
+		{"debian", `RUN echo -e a >` + file, ""},
 		{"debian", "RUN echo a >>" + file, ""},
-		{"debian", "RUN echo $(date) >" + file, ""},
+		{"debian", "RUN echo a$A >" + file, ""},
+		{"debian", "RUN echo {a,b} >" + file, ""},
+		{"debian", "RUN test -f /etc/a || echo a >" + file, ""},
 		{"debian", "RUN node -v >" + file, ""},
-		{"debian", "RUN date | cat >" + file, ""},
-		{"debian", "RUN echo a >" + file + " && sed -i s/a/b/ " + file, ""},
-		{"debian", "ARG KEY\nRUN echo $KEY >" + file, ""},
+		{"debian", "RUN echo a >" + file + "\nRUN sed -Ei s/a/b/ " + file, ""},
+		{"debian", "RUN echo a >" + file + "\nCOPY web /etc/shop", ""},
+		{"debian", "COPY web /etc\nRUN echo a >" + file + " && cd /etc && npm run build", ""},
+		{"debian", "RUN echo a >" + file + "\nENV C=", ""},
+		{"debian", "COPY <<END " + file + "\na=$A\nEND", ""},
+		{"debian", `COPY ["<<END","` + file + `"]`, ""},
 	} {
 		dir := writeProject(t, sources{
-			"go.mod": "module shop", "m.go": aServer, ".env": "KEY=sesame", "compose.yaml": "services: {a: {build: {args: [KEY]}}}",
-			"Dockerfile": goStage + strings.Replace(goServer, "alpine", c.base, 1) + "ENV A=1\n" + c.lines + "\n",
+			"go.mod": "module shop", "m.go": aServer, "web/package.json": viteBuild,
+			"Dockerfile": goStage + strings.Replace(goServer, "alpine", c.base, 1) + "ENV A=1 C=" + file + "\n" + c.lines + "\n",
 		})
 		if _, err := Adopt(dir, Choices{}); err != nil {
 			t.Fatal(err)

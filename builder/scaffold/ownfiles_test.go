@@ -38,7 +38,7 @@ func TestLinksBringNoSecretsInAndNoBuildOut(t *testing.T) {
 
 func TestInitWritesNoFileThroughALink(t *testing.T) {
 	outside := t.TempDir()
-	dir := writeProject(t, composeCommon, sources{"Dockerfile": nodeImage + "RUN echo a >/keys\nCMD node web"})
+	dir := writeProject(t, composeCommon, sources{"Dockerfile": nodeImage + "RUN echo a >keys\nCMD node web"})
 	if err := os.Symlink(outside, filepath.Join(dir, writtenDir)); err != nil {
 		t.Fatal(err)
 	}

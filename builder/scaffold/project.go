@@ -168,9 +168,12 @@ func Adopt(dir string, choices Choices) (_ *Adopted, err error) {
 		return nil, err
 	}
 	p.noteExamples()
-	for name := range p.created {
+	for _, name := range slices.Sorted(maps.Keys(p.created)) {
 		if p.resolve(name) != name {
 			return nil, invalid("init must write %s, but a link leads that path elsewhere; remove the link. Nothing was created", name)
+		}
+		if text, err := os.ReadFile(p.local(name)); err == nil && isBelow(writtenDir, name) && string(text) != p.created[name] {
+			p.imageNotef("it has another text for %s, but your file stays; to replace that, delete it and run init again", name)
 		}
 	}
 	var made creation
@@ -284,7 +287,7 @@ func stepSecret(app string, index int, variable string) string {
 // settings returns the rest of a component. The role is the line that makes it a server or a step.
 func (p *project) settings(of program, role string) string {
 	text, env := list("build-tags", p.tags), map[string]string{}
-	text += p.withReferences(list("build-variables", p.markSecrets(p.linked...)) + list("args", p.markSecrets(of.args...)))
+	text += list("build-variables", p.linked) + p.withReferences(list("args", p.markSecrets(of.args...)))
 	maps.Copy(env, of.env)
 	if of.dir != "/" && p.deployed == "" || of.dir != projectDir && p.deployed != "" {
 		env["PWD"] = of.dir

@@ -89,7 +89,7 @@ func TestValuesThatOtherToolsWouldReplaceAreNoSecrets(t *testing.T) {
 		"A='${other}'": "refers to another", "A=$other": "refers to another", "A=a#b": "a # ends", "export A = a#b": "a # ends",
 		"A=#b": "a # ends", "A='${B}'": "", "A=pa$word": "", "A=$2b$10$abc": "", "A='a#b'": "", "A=a #b": "", "A= #b": "", "A=1$": "",
 		`A="a`: "isn't closed", `A='a' b`: "isn't closed", `A="a\"b"`: "escape", `A="a\\b"`: "escape", `A="a\tb"`: "escape",
-		`A='"a'`: "", `A="a\nb"`: "", `A='a\tb'`: "", `A=a\tb`: "",
+		`A='"a'`: "", `A="a\nb"`: "", `A='a\tb'`: "", `A=a\tb`: "", `A="C:\\new"`: "escape",
 	} {
 		text := []byte("other=1\n" + line)
 		all, err := appfile.ParseEnv(".env", text)

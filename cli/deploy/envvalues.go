@@ -19,9 +19,11 @@ var (
 	reference = regexp.MustCompile(`\$([{(]?)([A-Za-z_]\w*)`)
 	// usualName matches a word that is more likely a variable than the end of a password.
 	usualName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]+$`)
-	// escape matches what Compose and godotenv replace within double quotes, and dotenv doesn't.
-	escape = regexp.MustCompile(`\\["$\\t]`)
 )
+
+// otherEscape matches a value in double quotes, up to an escape that Compose and godotenv replace,
+// and dotenv doesn't.
+const otherEscape = `[ \t]*"([^"\\]|\\[^"$\\t])*\\["$\\t]`
 
 // Misread returns why the value that an env file gives a variable is probably not the one that its
 // author means, or "". As a secret, such a value would be easy to guess. all has the variables of
@@ -57,7 +59,7 @@ func ambiguity(text []byte, variable, value string) string {
 		return fmt.Sprintf("a # ends the value of %s; put the value in single quotes, or a space before the comment", variable)
 	case strings.IndexAny(value, `"'`) == 0 && startsWith(value[:1]):
 		return fmt.Sprintf("the quote before the value of %s isn't closed at its end; close it, or use the other kind", variable)
-	case escape.MatchString(value) && startsWith(`"`):
+	case isWritten(text, variable, otherEscape):
 		return fmt.Sprintf(`the value of %s has an escape other than \n and \r; write the characters themselves, in single quotes`,
 			variable)
 	}
