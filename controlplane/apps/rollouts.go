@@ -215,8 +215,12 @@ func (ro *rollouts) startOne(ctx context.Context, start rollout.Start, holders [
 
 // endedEarly returns the failure of a new instance that has ended.
 func endedEarly(i *pb.Instance) *pb.StartFailure {
+	why := "it was stopped"
+	if rollout.KeepsExiting(i) {
+		why = "it keeps exiting with code 0; a server must stay in the foreground, and gets no standard input"
+	}
 	return &pb.StartFailure{InstanceId: i.GetInstanceId(), ErrorCode: string(rpc.InvalidRequest),
-		Message: "the new instance ended: " + cmp.Or(i.GetLastError(), "it was stopped")}
+		Message: "the new instance ended: " + cmp.Or(i.GetLastError(), why)}
 }
 
 func lacksRoom(f *pb.StartFailure) bool { return f.GetErrorCode() == string(rpc.ResourceExhausted) }

@@ -214,7 +214,8 @@ func (s *Step) watch(g Goal, l line) {
 	}
 	switch status := i.GetStatus(); {
 	case i.GetSpec().GetUpdateId() != g.ID:
-	case !g.Undo && fact.Lasts(g.Spec) && hasCrashed(i): // its next run may take long to fail
+	case !g.Undo && fact.Lasts(g.Spec) && hasCrashed(i), // its next run may take long to fail
+		!g.Undo && fact.ServesHTTP(g.Spec) && KeepsExiting(i):
 		s.Failed = i
 	case status == pb.InstanceStatus_INSTANCE_STATUS_STARTING,
 		status != pb.InstanceStatus_INSTANCE_STATUS_RUNNING && (fact.ServesHTTP(g.Spec) || i.GetNodeId() == ""):
@@ -237,6 +238,12 @@ func hasCrashed(i *pb.Instance) bool {
 	why := i.GetLastError()
 	return i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RESTARTING && i.GetRestartAt() != nil && i.GetNodeId() != "" &&
 		why != "" && !strings.HasPrefix(why, fact.NodeDown)
+}
+
+// KeepsExiting reports whether an instance waits for its third restart or a later one, after an
+// exit with code 0. A server may exit once on purpose, for example after its setup.
+func KeepsExiting(i *pb.Instance) bool {
+	return i.GetRestartAt() != nil && i.GetRestarts() > 1 && i.ExitCode != nil && i.GetExitCode() == 0
 }
 
 // starts returns count new instances. The first ones replace the old lines.
