@@ -85,6 +85,11 @@ func (g *goProject) followBuild(program string, image *goImage, file string) boo
 	if compiles && len(g.tags) > 0 {
 		g.readParts(program)
 	}
+	for n, step := range image.Steps { // if Git has the results, the generators can only fail
+		if g.hasGenerated && isGoCommand(step.Args) && step.Args[1] == "generate" && len(step.Tools) > 0 {
+			image.Steps[n].Kind = dockerfile.Other
+		}
+	}
 	g.takeSteps(image.Image)
 	return compiles
 }

@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"bytes"
+	"go/ast"
 	"go/build"
 	"go/parser"
 	"go/token"
@@ -19,12 +20,13 @@ import (
 // goSource describes the files of a Go project. Reading them needs neither Go nor the project's
 // dependencies.
 type goSource struct {
-	root      fs.FS
-	buildTags []string
-	packages  map[string]*goPackage // by directory
-	modules   map[string]string     // their paths, by directory
-	manifests []string              // the directories with a package.json
-	templates []string              // the files of templ
+	root         fs.FS
+	buildTags    []string
+	packages     map[string]*goPackage // by directory
+	modules      map[string]string     // their paths, by directory
+	manifests    []string              // the directories with a package.json
+	hasGenerated bool                  // some file says that a tool has written it
+	templates    []string              // the files of templ
 }
 
 type goPackage struct {
@@ -79,7 +81,8 @@ func (s *goSource) readFile(name string) error {
 		pkg = &goPackage{imports: map[string]bool{}}
 		s.packages[path.Dir(name)] = pkg
 	}
-	file, _ := parser.ParseFile(token.NewFileSet(), name, string(source), parser.ImportsOnly) // the build reports mistakes
+	file, _ := parser.ParseFile(token.NewFileSet(), name, string(source), parser.ImportsOnly|parser.ParseComments) // the build reports mistakes
+	s.hasGenerated = s.hasGenerated || ast.IsGenerated(file)
 	if pkg.mayMain = pkg.mayMain || file.Name.Name == "main"; !s.isBuilt(name, source) {
 		return nil
 	}

@@ -136,6 +136,7 @@ func findDockerfiles(dir string) (names []string) {
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return compose.NotForProduction.MatchString(releaseDirectory.ReplaceAllString(name, ""))
 	})
+	names = appendNew(only(names, forProduction.MatchString), names...) // they win among equals
 	slices.SortStableFunc(names, func(a, b string) int {
 		return cmp.Or(strings.Count(a, "/")-strings.Count(b, "/"), len(path.Base(a))-len(path.Base(b)))
 	})
