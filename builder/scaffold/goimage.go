@@ -214,7 +214,8 @@ func (i *goImage) takeFlags(p *project, program, file string) bool {
 		}
 	}
 	if computed != nil {
-		p.notef("%s: init can't take the values of %s; if the program needs these variables, add them to `build-variables`", file, someOf(computed))
+		p.notef("%s: init can't take the values of %s; if the program needs these variables, add them to `build-variables`",
+			file, someOf(computed))
 	}
 	return true
 }

@@ -81,7 +81,8 @@ func (s *goSource) readFile(name string) error {
 		pkg = &goPackage{imports: map[string]bool{}}
 		s.packages[path.Dir(name)] = pkg
 	}
-	file, _ := parser.ParseFile(token.NewFileSet(), name, string(source), parser.ImportsOnly|parser.ParseComments) // the build reports mistakes
+	const header = parser.ImportsOnly | parser.ParseComments
+	file, _ := parser.ParseFile(token.NewFileSet(), name, string(source), header) // the build reports mistakes
 	s.hasGenerated = s.hasGenerated || ast.IsGenerated(file)
 	if pkg.mayMain = pkg.mayMain || file.Name.Name == "main"; !s.isBuilt(name, source) {
 		return nil

@@ -107,7 +107,7 @@ type misreadValue struct {
 	isAmbiguous bool
 }
 
-// checkSyntax returns an error if a value is ambiguous. The app file or a build may use any of them.
+// checkSyntax returns an error if a value is ambiguous. The app file or a build may use any.
 func (a *Source) checkSyntax() error {
 	for _, variable := range slices.Sorted(maps.Keys(a.misread)) {
 		if m := a.misread[variable]; m.isAmbiguous {
