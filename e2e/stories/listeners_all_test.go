@@ -23,8 +23,8 @@ func TestProcessThatFailsItsCheckIsUndone(t *testing.T) {
 	p := newProject(t)
 	p.has("a.js", `require('http').createServer((_, r) => r.writeHead(+process.env.STATUS).end('ok')).listen(3000)`)
 	p.has("wasmatrix.yaml",
-		"app: shop\ncomponents: {web: {module: a.js, process: true, http: /, http-check: /up, start-timeout: 3s, env: STATUS=$S}}")
-	p.types("S=200 wasmatrix deploy", 0, "")
-	p.types("S=500 "+deployUntried, 1, "was undone … 500")
+		"app: shop\ncomponents: {web: {module: a.js, process: true, http: /, http-check: /up, start-timeout: $T, env: STATUS=$S}}")
+	p.types("S=200 T=1m wasmatrix deploy", 0, "") // a node's first start also compiles the library
+	p.types("S=500 T=5s "+deployUntried, 1, "was undone … 500")
 	serves(t, p.node, "/", "200 ok")
 }
