@@ -212,8 +212,11 @@ func kindOfTool(line string) Kind {
 
 // kindOfGenerator is for programs that may as well change the user's database or sources.
 func kindOfGenerator(line string) Kind {
-	if line = strings.ReplaceAll(line, "_", "-"); BuildTool.MatchString(line) || saysBuild.MatchString(line) {
-		return kindOfTool(line)
+	switch words := strings.ReplaceAll(line, "_", "-"); {
+	case BuildTool.MatchString(line):
+		return Builds
+	case saysBuild.MatchString(words):
+		return kindOfTool(words)
 	}
 	return Other
 }

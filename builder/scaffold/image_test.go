@@ -408,6 +408,10 @@ func TestFrontEndOfAGoProgramIsBuilt(t *testing.T) {
 			},
 			want: `npm run build)" build-tags: [ui]`, not: "go build",
 		},
+		"with settings of GoReleaser that are no lists": {
+			files: sources{".goreleaser.yml": "builds: [{flags: -tags=ui, ldflags: -s -X main.mode=live}]"},
+			want:  "build-tags: [ui] build-variables: [main.mode=live]",
+		},
 		"by the script that writes it": {
 			files: sources{
 				"ui/package.json": `{"scripts": {"build": "vite build", "release": "vite build --outDir=../static"}}`,
@@ -658,6 +662,7 @@ func TestBuildHasTheProjectsOwnGenerators(t *testing.T) {
 		"npx lingui extract":        "npx --no-install lingui extract",
 		"yarn svelte-kit sync":      "yarn svelte-kit sync",
 		"node_modules/.bin/a-gen a": "npx --no-install a-gen a",
+		"node_modules/.bin/tsc db":  "npx --no-install tsc db",
 		"python3 gen_icons.py":      "python3 gen_icons.py",
 		"./gen_icons.py -o icons":   "./gen_icons.py -o icons",
 	} {
